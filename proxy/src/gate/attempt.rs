@@ -156,9 +156,9 @@ impl Attempt {
         }
     }
 
-    fn pass_on(&mut self, Output { settlement, effects, released, conclusion }: Output<Waiter>) {
-        if let Some(settlement) = settlement {
-            self.gate.count_settlement(self.flow.credential().name, &settlement);
+    fn pass_on(&mut self, Output { outcome, effects, released, conclusion }: Output<Waiter>) {
+        if let Some(outcome) = outcome {
+            self.gate.count_outcome(self.flow.credential().name, &outcome);
         }
         self.gate.publish(effects);
         self.gate.release(released);

@@ -9,6 +9,7 @@
 
 mod account_lock;
 mod attempt;
+mod bind_outcome;
 mod effects;
 mod failure_stats;
 mod hashing_keys;
@@ -16,7 +17,6 @@ mod lease;
 mod login_slots;
 mod password_change;
 mod reader_account;
-mod settlement;
 mod spraying;
 mod stops;
 

@@ -133,7 +133,7 @@ pub enum Step<Ticket> {
         unprotected: Option<UnprotectedAttempt>,
     },
     /// Give the client the directory's answer.
-    PassAnswer(Settlement),
+    PassAnswer(BindOutcome),
     Refuse {
         verdict: Arc<Verdict>,
         reason: RefusalReason,
@@ -187,7 +187,7 @@ pub enum FlowError {
 
 /// What was learned from a bind that could be sent.
 #[derive(Clone, Copy, Debug)]
-pub struct Settlement {
+pub struct BindOutcome {
     /// The directory's result code, and its meaning. `None` without a readable answer.
     pub answer: Option<(u32, VerdictClass)>,
     pub retention: Retention,
@@ -203,7 +203,7 @@ pub struct Settlement {
     pub unprotected: Option<UnprotectedAttempt>,
 }
 
-impl Settlement {
+impl BindOutcome {
     pub(super) fn unanswered(would_be_refused: Option<bool>) -> Self {
         Self {
             answer: None,
@@ -220,7 +220,7 @@ impl Settlement {
 /// What the driver passes on after each call, in the order of the fields. The other members must hear of a bind's
 /// outcome before the next bind with its password is released, or that one could be sent although the answer is known.
 pub struct Output<Waiter> {
-    pub settlement: Option<Settlement>,
+    pub outcome: Option<BindOutcome>,
     pub effects: Vec<StoreEffect>,
     pub released: Vec<(Waiter, Release)>,
     /// For the owner of the name, if it has granted the bind.
@@ -250,6 +250,6 @@ impl<Waiter> Output<Waiter> {
 
 impl<Waiter> Default for Output<Waiter> {
     fn default() -> Self {
-        Self { settlement: None, effects: Vec::new(), released: Vec::new(), conclusion: None }
+        Self { outcome: None, effects: Vec::new(), released: Vec::new(), conclusion: None }
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bindproxy_core::decision::account_lock::AccountLock;
 use bindproxy_core::decision::login_queue::AcceptedLogin;
 use bindproxy_core::decision::step::{
-    FlowError, LOGIN_SLOT_TIMEOUT, RefusalReason, Settlement, SlotResult, StepResult,
+    BindOutcome, FlowError, LOGIN_SLOT_TIMEOUT, RefusalReason, SlotResult, StepResult,
 };
 use bindproxy_core::stats::{Failed, PasswordCounter};
 use bindproxy_core::store::{Outcome, ProvisionalFailure, Verdict};
@@ -97,8 +97,8 @@ impl<'e, 'a> Decision<'e, 'a> {
                     let answer = self.exchange.ask_directory().await;
                     StepResult::Answered(self.take_answer(answer))
                 }
-                Step::PassAnswer(settlement) => {
-                    self.settle(&simple, &settlement);
+                Step::PassAnswer(outcome) => {
+                    self.settle(&simple, &outcome);
                     return match self.answer.take() {
                         Some((answer, _)) => self.exchange.pass_answer(answer).await,
                         None => self.answer_error(FlowError::NoDirectory),
@@ -167,16 +167,16 @@ impl<'e, 'a> Decision<'e, 'a> {
     }
 
     /// Lets the next binds of the account go on, and reports what the directory's answer has shown.
-    fn settle(&mut self, simple: &SimpleBind<'_>, settlement: &Settlement) {
+    fn settle(&mut self, simple: &SimpleBind<'_>, outcome: &BindOutcome) {
         self.lock = None;
-        if let (Some((code::SUCCESS, _)), Some((_, sent_at))) = (settlement.answer, &self.answer) {
+        if let (Some((code::SUCCESS, _)), Some((_, sent_at))) = (outcome.answer, &self.answer) {
             self.report_success_to_login_queue(*sent_at);
         }
         self.slot = None;
         let (exchange, flow) = (&*self.exchange, &self.attempt.flow);
         simple.note_spray_evidence(exchange.session, flow.credential().name, flow.spray_evidence());
-        exchange.report().settled(exchange.request, flow.credential(), settlement);
-        if let Some(sample) = settlement.clock_sample {
+        exchange.report().settled(exchange.request, flow.credential(), outcome);
+        if let Some(sample) = outcome.clock_sample {
             exchange.measure_clock(sample);
         }
         self.report_suspicious_refusal();

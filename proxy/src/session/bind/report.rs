@@ -1,7 +1,7 @@
 //! Tells the metrics, the log and the reports about devices what has become of a bind.
 
 use bindproxy_core::decision::judge::{Stop, StoppedSources};
-use bindproxy_core::decision::step::{RefusalReason, Settlement};
+use bindproxy_core::decision::step::{BindOutcome, RefusalReason};
 use bindproxy_core::stats::{Device, Failed, PasswordCounter};
 use bindproxy_core::store::{Credential, NameKey, PolicyError, Verdict};
 use bindproxy_core::time::ProcessTick;
@@ -98,14 +98,14 @@ impl<'a> BindReport<'a> {
     }
 
     /// Reports what the decision has made of the directory's answer.
-    pub(super) fn settled(self, bind: &Bind, credential: &Credential, settlement: &Settlement) {
-        if let Some(reason) = settlement.unprotected {
+    pub(super) fn settled(self, bind: &Bind, credential: &Credential, outcome: &BindOutcome) {
+        if let Some(reason) = outcome.unprotected {
             self.unprotected(bind, reason);
         }
-        let Some((code::INVALID_CREDENTIALS, class)) = settlement.answer else { return };
+        let Some((code::INVALID_CREDENTIALS, class)) = outcome.answer else { return };
         let passwords = PasswordCounter::one(&credential.digest);
-        let is_wrong = class.is_wrong() || settlement.has_helped_to_lock;
-        let failed = match settlement.would_be_refused {
+        let is_wrong = class.is_wrong() || outcome.has_helped_to_lock;
+        let failed = match outcome.would_be_refused {
             Some(true) if !class.is_right() => Failed::InShadow { passwords, avoidable: true },
             // A locked or disabled account refuses Alice's right password too, and that does not make it an old one.
             in_shadow if !is_wrong => Failed::Barred { passwords, is_in_shadow: in_shadow.is_some() },
@@ -113,7 +113,7 @@ impl<'a> BindReport<'a> {
             None => Failed::Forwarded(passwords),
         };
         self.failed(credential.name, bind.name(), failed, self.session.worker.now());
-        if settlement.would_be_refused.is_some() && settlement.has_locked {
+        if outcome.would_be_refused.is_some() && outcome.has_locked {
             self.session.worker.shared.gate.record_lockout(credential.name);
         }
     }

@@ -170,9 +170,9 @@ impl World {
             *arrival = Some(self.next_arrival());
         }
         loop {
-            if let (Step::PassAnswer(settlement), Some(check)) = (&step, check) {
-                self.note(name.account, || format!("{login}: {:?}, {:?}", settlement.retention, out.effects));
-                self.note_attempt(login, server, check, settlement.retention, &out.effects);
+            if let (Step::PassAnswer(outcome), Some(check)) = (&step, check) {
+                self.note(name.account, || format!("{login}: {:?}, {:?}", outcome.retention, out.effects));
+                self.note_attempt(login, server, check, outcome.retention, &out.effects);
             }
             let refusal = refusal_of(&step, last_read).map(|told| self.refused(login, told));
             if refusal == Some(Told::HeldBack) {

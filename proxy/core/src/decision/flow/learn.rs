@@ -10,7 +10,7 @@ use crate::account::decide::{Refused, Retention, WasRight};
 use crate::account::{AccountState, ClockSample, Lock, PasswordVersion};
 use crate::decision::accounts::{Found, Read};
 use crate::decision::ask_owner::RETRY_PAUSE;
-use crate::decision::step::{Driver, FlowError, Settlement, Step};
+use crate::decision::step::{BindOutcome, Driver, FlowError, Step};
 use crate::decision::unprotected::UnprotectedAttempt;
 use crate::store::sprays::SprayEvidence;
 use crate::store::{Outcome, Verdict, VerdictClass};
@@ -81,7 +81,7 @@ impl<D: Driver> FlowContext<'_, D> {
         let has_failed_in_burst = admission.concurrency == Concurrency::Burst
             && code == Some(code::INVALID_CREDENTIALS)
             && !admission.counts_as_too_many_logins();
-        Step::PassAnswer(*self.out.settlement.insert(Settlement {
+        Step::PassAnswer(*self.out.outcome.insert(BindOutcome {
             answer: code.zip(class),
             retention,
             would_be_refused: self.flow.would_be_refused,

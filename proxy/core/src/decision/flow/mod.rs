@@ -35,7 +35,7 @@ use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
 use super::judge::Stop;
 use super::login_queue::LoginRate;
-use super::step::{Driver, FlowError, Output, Protection, RefusalReason, Settlement, Slots, Step, StepResult};
+use super::step::{BindOutcome, Driver, FlowError, Output, Protection, RefusalReason, Slots, Step, StepResult};
 use super::unprotected::UnprotectedAttempt;
 use crate::account::{AccountId, AccountState, DirectoryTime, PasswordVersion};
 use crate::store::guess_queue::Place;
@@ -238,7 +238,7 @@ impl Flow {
         self.stage = Stage::Ended;
         self.leave_queue(cache, out);
         let Some(lease) = self.lease.take() else { return };
-        out.settlement = Some(Settlement::unanswered(self.would_be_refused));
+        out.outcome = Some(BindOutcome::unanswered(self.would_be_refused));
         out.add(cache.settle(lease, Outcome::Fault, now));
     }
 

@@ -16,7 +16,7 @@ fn after_login(threshold: u32, members: u32) -> Site {
 
 /// Returns whether the last bind was reported as one of too many logins before it was sent, and after its answer.
 fn reports(site: &Site) -> [bool; 2] {
-    [site.last.unprotected, site.last.settlement.unwrap().unprotected].map(|reason| reason == Some(TooManyLogins))
+    [site.last.unprotected, site.last.outcome.unwrap().unprotected].map(|reason| reason == Some(TooManyLogins))
 }
 
 #[test]

@@ -236,7 +236,7 @@ fn shadow_mode_counts_the_second_of_two_identical_failures_as_avoidable() {
     site.protection.is_shadow = true;
     for (password, second) in [("old", true), ("right", false)] {
         let binds = [(); 2].map(|()| Bind::begin(site, "a", password));
-        let refused = binds.map(|bind| bind.send(site).out.settlement.unwrap().would_be_refused);
+        let refused = binds.map(|bind| bind.send(site).out.outcome.unwrap().would_be_refused);
         assert_eq!(refused, [Some(false), Some(second)]);
     }
 }

@@ -16,7 +16,7 @@ use crate::decision::flow::{FirstLookup, Flow};
 use crate::decision::judge::{AccountView, Forecast, Stop};
 use crate::decision::login_queue::LoginRate;
 use crate::decision::step::{
-    Driver, FlowError, Output, Protection, RefusalReason, Request, Settlement, SlotResult, Slots, SprayCheck, Step,
+    BindOutcome, Driver, FlowError, Output, Protection, RefusalReason, Request, SlotResult, Slots, SprayCheck, Step,
     StepResult,
 };
 use crate::decision::unprotected::UnprotectedAttempt;
@@ -61,7 +61,7 @@ pub(super) struct LastBind {
     pub(super) account_to_pin: Option<AccountId>,
     pub(super) login_queue_key: Option<RecordKey>,
     pub(super) slots: Option<Slots>,
-    pub(super) settlement: Option<Settlement>,
+    pub(super) outcome: Option<BindOutcome>,
     pub(super) refusal: Option<RefusalReason>,
     pub(super) new_stop: Option<Stop>,
     pub(super) spray_evidence: Option<SprayEvidence>,
@@ -243,9 +243,9 @@ impl Site {
                 self.last.was_remembered = flow.was_remembered();
                 ("send", Some(StepResult::Answered(self.answer(password))))
             }
-            Step::PassAnswer(settlement) => {
-                (self.last.clock_sample, self.last.login_queue_key) = (settlement.clock_sample, flow.login_queue_key());
-                (self.last.settlement, self.last.spray_evidence) = (Some(settlement), flow.spray_evidence());
+            Step::PassAnswer(outcome) => {
+                (self.last.clock_sample, self.last.login_queue_key) = (outcome.clock_sample, flow.login_queue_key());
+                (self.last.outcome, self.last.spray_evidence) = (Some(outcome), flow.spray_evidence());
                 ("", None)
             }
             Step::Refuse { reason, verdict: _ } => {

@@ -249,8 +249,8 @@ fn shadow_mode_sends_everything_and_says_what_it_would_have_refused() {
     site.protection.is_shadow = true;
     let mut bind = |name, password| {
         assert_eq!(site.bind(name, password), "glance send");
-        let settlement = site.last.settlement.unwrap();
-        (site.last.was_remembered, settlement.would_be_refused.unwrap(), settlement.has_locked)
+        let outcome = site.last.outcome.unwrap();
+        (site.last.was_remembered, outcome.would_be_refused.unwrap(), outcome.has_locked)
     };
     assert_eq!([bind("a", "old"), bind("a", "old")], [(false, false, false), (true, true, false)]);
     assert_eq!([bind("b", "old"), bind("c", "old")], [(false, true, false); 2]);
@@ -413,5 +413,5 @@ fn a_failure_that_has_waited_out_a_change_holds_until_the_next_one() {
     let mut site = Site::soft(OpenLdap, 5);
     site.change_just_now("new");
     assert!(site.bind("a", "guess").contains("wait"));
-    assert_eq!(site.last.settlement.unwrap().retention, Retention::UntilChange(site.state.password_version));
+    assert_eq!(site.last.outcome.unwrap().retention, Retention::UntilChange(site.state.password_version));
 }

@@ -92,11 +92,11 @@ impl World {
         });
         let (step, out) = self.next_step(slot, &mut session, StepResult::Answered(outcome))?;
         self.note_at(slot, || format!("attempt {attempt} is over: {check:?} {:?}", out.effects));
-        let Step::PassAnswer(settlement) = step else {
+        let Step::PassAnswer(bind_outcome) = step else {
             return Err(format!("the answer to attempt {attempt} is not passed on: {step:?}"));
         };
         // The models must know the outcome before the binds that waited for it go on.
-        let ended = self.check_learned(slot, attempt, settlement.answer.map(|(_, class)| class), &out.effects)?;
+        let ended = self.check_learned(slot, attempt, bind_outcome.answer.map(|(_, class)| class), &out.effects)?;
         self.pass_on(slot, &mut session, out, Some(ended))?;
         self.check_ended(slot, &session, "passes the directory's answer on")
     }

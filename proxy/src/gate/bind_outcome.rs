@@ -3,20 +3,20 @@
 //! Binds of both modes share the store. The directory's answer is true whichever listener asked, so a failure in shadow
 //! mode also counts where the cache is enforced.
 
-use bindproxy_core::decision::step::Settlement;
+use bindproxy_core::decision::step::BindOutcome;
 use bindproxy_core::store::{NameKey, ShortHash, VerdictClass};
 
 use super::{Event, Gate};
 use crate::metrics::{BindResult, Would};
 
 impl Gate {
-    pub(super) fn count_settlement(&self, name: NameKey, settlement: &Settlement) {
-        let class = settlement.answer.map(|(_, class)| class);
+    pub(super) fn count_outcome(&self, name: NameKey, outcome: &BindOutcome) {
+        let class = outcome.answer.map(|(_, class)| class);
         if class == Some(VerdictClass::Success) {
             self.record_success(&name);
         }
-        let Some(would_be_refused) = settlement.would_be_refused else { return };
-        let result = settlement.answer.map_or(BindResult::Error, |(code, _)| BindResult::from_code(code));
+        let Some(would_be_refused) = outcome.would_be_refused else { return };
+        let result = outcome.answer.map_or(BindResult::Error, |(code, _)| BindResult::from_code(code));
         self.metrics.shadow_bind(if would_be_refused { Would::Refuse } else { Would::Forward }, result);
         if would_be_refused && class.is_some_and(VerdictClass::is_right) {
             self.note(Event::RightPassword, name);
@@ -54,10 +54,10 @@ mod tests {
     fn answer(gate: &Arc<Gate>, attempt: Option<Attempt>, code: u32) -> Option<bool> {
         let response = build::bind_response(1, code, "");
         let peek = frame::peek(&response, usize::MAX).unwrap().unwrap();
-        let outcome =
+        let answer =
             Outcome::Verdict { verdict: Verdict::from_response(&response, &peek).unwrap(), upstream: "a".into() };
-        match attempt.unwrap().advance(&gate.present(b"uid=alice", b"old"), StepResult::Answered(outcome)).0 {
-            Step::PassAnswer(settlement) => settlement.would_be_refused,
+        match attempt.unwrap().advance(&gate.present(b"uid=alice", b"old"), StepResult::Answered(answer)).0 {
+            Step::PassAnswer(outcome) => outcome.would_be_refused,
             other => panic!("{other:?}"),
         }
     }
