@@ -18,12 +18,12 @@ pub(crate) mod adopt;
 pub(crate) mod apply;
 pub(crate) mod apply_error;
 pub mod build;
+pub(crate) mod config_refresh;
 pub mod dereference;
 pub(crate) mod events;
 pub(crate) mod failure;
 pub mod keep_pods;
 pub(crate) mod note_releases;
-pub(crate) mod nudge;
 pub(crate) mod observation;
 pub(crate) mod observe;
 pub mod outcome;
@@ -202,7 +202,7 @@ async fn reconcile_spec(
         if let Some(error) = secret.error(identity, &observation) {
             validated.refused.push(refusal::of_apply(&error).ok_or(error)?);
         }
-        nudge::nudge(&context.client, validated, &ours, &observation).await;
+        config_refresh::request(&context.client, validated, &ours, &observation).await;
         if !bind_proxy.spec.paused {
             note_releases::note_releases(&context.client, validated, &ours, &observation).await;
         }

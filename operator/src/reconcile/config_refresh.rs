@@ -16,7 +16,7 @@ use crate::owned::Ours;
 const WANTED_CONFIG_ANNOTATION: &str = "bindproxy.io/wanted-config";
 
 /// Annotates each pod with an old configuration once. A failure does no harm, because the kubelet syncs later anyway.
-pub async fn nudge(client: &Client, validated: &ValidatedBindProxy, ours: &Ours, observation: &Observation) {
+pub async fn request(client: &Client, validated: &ValidatedBindProxy, ours: &Ours, observation: &Observation) {
     let wanted = validated.configuration.hash.as_str();
     let api: Api<k8s_openapi::api::core::v1::Pod> = Api::namespaced(client.clone(), &validated.identity.namespace);
     for pod in &observation.pods {
