@@ -14,7 +14,7 @@ pub(super) fn of(node: &Node) -> ClusterReport {
     ClusterReport {
         name: settings.cluster.clone(),
         node: settings.name.clone(),
-        joined: node.standing() != MemberPhase::Joining,
+        joined: node.phase() != MemberPhase::Joining,
         members: node.members().map(member).collect(),
     }
 }
@@ -27,7 +27,7 @@ fn member(member: &Member) -> MemberReport {
             State::Suspect => MemberState::Suspect,
             State::Left => MemberState::Left,
         },
-        standing: match member.standing {
+        standing: match member.phase {
             MemberPhase::Joining => MemberStanding::Joining,
             MemberPhase::Joined => MemberStanding::Joined,
             MemberPhase::Leaving => MemberStanding::Leaving,

@@ -122,7 +122,7 @@ fn hello(shared: &Shared) -> Hello {
         name: "mute".to_owned(),
         keys: key_ids(shared.gate.cache()),
         now: Tick(1),
-        standing: MemberPhase::Joining,
+        phase: MemberPhase::Joining,
         entries: 0,
         // Nothing listens on this port, so the honest member cannot connect back.
         port: 9,

@@ -112,7 +112,7 @@ fn keys() -> impl Strategy<Value = KeyIds> {
         .prop_map(|(current, previous)| KeyIds { current: KeyId(current), previous: previous.map(KeyId) })
 }
 
-fn standing() -> impl Strategy<Value = MemberPhase> {
+fn phase() -> impl Strategy<Value = MemberPhase> {
     prop::sample::select(vec![MemberPhase::Joining, MemberPhase::Joined, MemberPhase::Leaving])
 }
 
@@ -121,10 +121,10 @@ fn hello() -> impl Strategy<Value = Message> {
     let text = || "\\PC{0,63}";
     let protocol = (any::<u16>(), any::<u16>(), any::<u64>(), any::<u16>());
     let member = (text(), any::<u64>(), text(), keys());
-    (protocol, member, tick(), standing(), any::<u32>()).prop_map(
-        |((oldest, newest, features, port), (cluster, node, name, keys), now, standing, entries)| {
+    (protocol, member, tick(), phase(), any::<u32>()).prop_map(
+        |((oldest, newest, features, port), (cluster, node, name, keys), now, phase, entries)| {
             let node = NodeId(node);
-            Message::Hello(Hello { oldest, newest, features, cluster, node, name, keys, now, standing, entries, port })
+            Message::Hello(Hello { oldest, newest, features, cluster, node, name, keys, now, phase, entries, port })
         },
     )
 }
@@ -211,7 +211,7 @@ fn message() -> impl Strategy<Value = Message> {
         (any::<u64>(), body()).prop_map(|(number, body)| Message::Reply { number, body }),
         (tick(), any::<u64>()).prop_map(|(now, number)| Message::Ping { now, number }),
         (tick(), any::<u64>(), any::<u32>()).prop_map(|(now, number, entries)| Message::Pong { now, number, entries }),
-        (standing(), keys()).prop_map(|(standing, keys)| Message::Update { standing, keys }),
+        (phase(), keys()).prop_map(|(phase, keys)| Message::Update { phase, keys }),
     ]
 }
 

@@ -106,7 +106,7 @@ fn hello() -> Hello {
         name: "corp-0".to_owned(),
         keys: keys(Some(0xFEDC_BA98_7654_3210)),
         now: SENT,
-        standing: MemberPhase::Joining,
+        phase: MemberPhase::Joining,
         entries: 1_000_000,
         port: 7946,
     }
@@ -161,7 +161,7 @@ pub(crate) fn all() -> Vec<(&'static str, Message)> {
         ("searches-flushed-name", changed(ChangeScope::FlushedName(Bucket(0x0102)))),
         ("searches-flushed-all", changed(ChangeScope::FlushedAll)),
         ("search-answered", answered()),
-        ("update", Message::Update { standing: MemberPhase::Leaving, keys: keys(None) }),
+        ("update", Message::Update { phase: MemberPhase::Leaving, keys: keys(None) }),
     ]
 }
 

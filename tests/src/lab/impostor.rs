@@ -92,7 +92,7 @@ impl Impostor {
                 name: "impostor".to_owned(),
                 keys: KeyIds { current: KeyId(1), previous: None },
                 now: Tick(0),
-                standing: MemberPhase::Joined,
+                phase: MemberPhase::Joined,
                 entries: 0,
                 port: 9,
             },

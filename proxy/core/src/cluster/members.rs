@@ -40,7 +40,7 @@ pub enum State {
 pub struct Member {
     pub node: NodeId,
     pub name: String,
-    pub standing: MemberPhase,
+    pub phase: MemberPhase,
     pub keys: KeyIds,
     /// The bits of [`Hello::features`].
     pub features: u64,
@@ -59,7 +59,7 @@ pub struct Member {
 impl Member {
     #[must_use]
     pub fn state(&self) -> State {
-        match self.standing {
+        match self.phase {
             MemberPhase::Leaving => State::Left,
             MemberPhase::Joining | MemberPhase::Joined if self.dialled.is_some() && self.accepted.is_some() => {
                 State::Alive
@@ -77,7 +77,7 @@ impl Member {
     /// Returns the connection to a member that may own names: one that serves and answers.
     #[must_use]
     pub(crate) fn owner_channel(&self, mine: &KeyIds) -> Option<LinkId> {
-        self.channel(mine).filter(|_| self.standing == MemberPhase::Joined && !self.unresponsive)
+        self.channel(mine).filter(|_| self.phase == MemberPhase::Joined && !self.unresponsive)
     }
 }
 
@@ -97,14 +97,14 @@ pub struct Members {
 impl Members {
     /// Adds a connection. Returns the one that it replaces, which has to be closed.
     pub fn linked(&mut self, link: LinkId, direction: Direction, hello: &Hello) -> Option<LinkId> {
-        let Hello { oldest: _, newest: _, features, cluster: _, node, name, keys, now: _, standing, entries, port: _ } =
+        let Hello { oldest: _, newest: _, features, cluster: _, node, name, keys, now: _, phase, entries, port: _ } =
             hello;
         // The previous run of the same name is over, however its connections ended.
         self.by_node.retain(|other, member| other == node || member.name != *name || member.gone.is_none());
         let member = self.by_node.entry(*node).or_insert_with(|| Member {
             node: *node,
             name: name.clone(),
-            standing: *standing,
+            phase: *phase,
             keys: *keys,
             features: *features,
             entries: *entries,
@@ -114,7 +114,7 @@ impl Members {
             gone: None,
         });
         // A greeting may be older than what the member sent on another connection.
-        member.standing = member.standing.max(*standing);
+        member.phase = member.phase.max(*phase);
         member.keys = *keys;
         member.entries = *entries;
         member.unresponsive = false;

@@ -75,7 +75,7 @@ pub struct Hello {
     pub keys: KeyIds,
     /// The member's cluster time.
     pub now: Tick,
-    pub standing: MemberPhase,
+    pub phase: MemberPhase,
     /// The number of failed binds that the member holds.
     pub entries: u32,
     /// The port that the member listens on. The other side dials it back there, at the address that the connection came
@@ -257,9 +257,9 @@ pub enum Message {
         /// The number of failed binds that the sender holds.
         entries: u32,
     },
-    /// The sender's standing or keys have changed.
+    /// The sender's phase or keys have changed.
     Update {
-        standing: MemberPhase,
+        phase: MemberPhase,
         keys: KeyIds,
     },
     /// An update of the sender's search cache.

@@ -45,7 +45,7 @@ mod tests {
             name: format!("corp-{node}"),
             keys: KeyIds { current: KeyId(1), previous: None },
             now: Tick(0),
-            standing: MemberPhase::Joined,
+            phase: MemberPhase::Joined,
             entries: 0,
             port: 7946,
         }

@@ -171,7 +171,7 @@ impl World {
 
     /// Notes that a process has heard from another slot.
     pub(super) fn meets(&mut self, slot: usize, other: usize) {
-        let theirs = self.processes[other].as_ref().map(|process| match process.node.standing() {
+        let theirs = self.processes[other].as_ref().map(|process| match process.node.phase() {
             MemberPhase::Joining => (process.restart.offset, process.restart.is_in_doubt),
             MemberPhase::Joined | MemberPhase::Leaving => (offset(self.tick(other), self.now), false),
         });
@@ -186,7 +186,7 @@ impl World {
     pub(super) fn note_restored(&mut self, slot: usize) {
         let (now, one_time) = (self.now, self.one_time());
         let Some(process) = &mut self.processes[slot] else { return };
-        if process.node.standing() != MemberPhase::Joined {
+        if process.node.phase() != MemberPhase::Joined {
             return;
         }
         let Some(file) = process.restart.waiting.take() else { return };

@@ -18,12 +18,12 @@ pub(super) struct Alignment {
 
 impl Node {
     /// Follows the time that another member sent, if it is ahead.
-    pub(super) fn align<S>(&mut self, step: &mut NodeStep<'_, S>, standing: MemberPhase, theirs: Tick) {
-        if standing == MemberPhase::Joining {
+    pub(super) fn align<S>(&mut self, step: &mut NodeStep<'_, S>, phase: MemberPhase, theirs: Tick) {
+        if phase == MemberPhase::Joining {
             // Its time still comes from its wall clock. It will adopt ours.
             return;
         }
-        let adopt = self.standing == MemberPhase::Joining && !std::mem::replace(&mut self.clock.adopted, true);
+        let adopt = self.phase == MemberPhase::Joining && !std::mem::replace(&mut self.clock.adopted, true);
         if !adopt && theirs <= step.now {
             return;
         }
@@ -46,7 +46,7 @@ impl Node {
     /// Lets nodes that start together agree on the time of a state file, and of several on the latest. Otherwise each
     /// would join with its own, and the one that is behind would drop the failures that it has just restored.
     pub(super) fn align_with_joiner<S>(&mut self, step: &mut NodeStep<'_, S>, hello: &Hello) {
-        let both_join = self.standing == MemberPhase::Joining && hello.standing == MemberPhase::Joining;
+        let both_join = self.phase == MemberPhase::Joining && hello.phase == MemberPhase::Joining;
         if !both_join || self.clock.adopted || hello.features & RESTORING == 0 {
             return;
         }

@@ -74,7 +74,7 @@ impl Node {
         if let JoinStage::AwaitingOtherJoiners { since, complete } = self.joining.stage {
             return self.await_other_joiners(step, since, complete);
         }
-        if self.standing != MemberPhase::Joining {
+        if self.phase != MemberPhase::Joining {
             return;
         }
         let keys = self.settings.keys;
@@ -90,7 +90,7 @@ impl Node {
                 let nobody = !self
                     .members
                     .iter()
-                    .any(|member| member.standing == MemberPhase::Joined && members::share_a_key(&keys, &member.keys));
+                    .any(|member| member.phase == MemberPhase::Joined && members::share_a_key(&keys, &member.keys));
                 nobody && self.joining.others.is_some_and(|others| met >= others)
             }
             JoinStage::Complete { from } => {
@@ -118,8 +118,8 @@ impl Node {
     }
 
     fn join<S>(&mut self, step: &mut NodeStep<'_, S>, complete: bool) {
-        self.standing = MemberPhase::Joined;
-        self.announce_standing(step);
+        self.phase = MemberPhase::Joined;
+        self.announce_phase(step);
         self.restore(step);
         step.cache.resume_suspicion(step.now);
         step.effects.push(NodeEffect::MembersChanged);
@@ -131,7 +131,7 @@ impl Node {
 
     fn await_other_joiners<S>(&mut self, step: &mut NodeStep<'_, S>, since: Beat, complete: bool) {
         let keys = self.settings.keys;
-        let joins = |member: &Member| member.standing == MemberPhase::Joining && member.channel(&keys).is_some();
+        let joins = |member: &Member| member.phase == MemberPhase::Joining && member.channel(&keys).is_some();
         let may_wait = self.beat.since(since) < OTHER_JOINERS_TIMEOUT_BEATS && self.beat.0 < JOIN_TIMEOUT_BEATS;
         if !(may_wait && self.members.iter().any(joins)) {
             self.joining.stage = JoinStage::Over;

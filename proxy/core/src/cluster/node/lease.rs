@@ -181,7 +181,7 @@ impl Node {
     ) {
         let credential = Credential::of(name, digest);
         let full = self.leases.granted.len() + self.leases.parked.len() >= MAX_GRANTS;
-        if full || self.standing != MemberPhase::Joined || !self.settings.keys.accepts(key) {
+        if full || self.phase != MemberPhase::Joined || !self.settings.keys.accepts(key) {
             return self.send(step, vec![link], Message::Answer { ask, answer: LeaseAnswer::Unable });
         }
         let waiter = PeerWaiter { node, ask };

@@ -30,10 +30,10 @@ impl Node {
         if self.leaving.since.is_some() {
             return;
         }
-        self.standing = MemberPhase::Leaving;
+        self.phase = MemberPhase::Leaving;
         self.leaving.since = Some(self.beat);
         self.leaving.waiting = self.members.dialled_links();
-        self.announce_standing(step);
+        self.announce_phase(step);
         let links = self.leaving.waiting.clone();
         self.send(step, links, Message::Barrier { number: BARRIER });
     }

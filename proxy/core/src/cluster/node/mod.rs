@@ -53,7 +53,7 @@ pub struct NodeSettings {
 #[derive(Debug)]
 pub struct Node {
     settings: NodeSettings,
-    standing: MemberPhase,
+    phase: MemberPhase,
     members: Members,
     owners: Owners,
     beat: Beat,
@@ -88,7 +88,7 @@ impl Node {
         let owners = Owners::new(settings.node, [], settings.keys, false);
         Self {
             settings,
-            standing: MemberPhase::Joining,
+            phase: MemberPhase::Joining,
             members: Members::default(),
             owners,
             beat: Beat::default(),
@@ -159,7 +159,7 @@ impl Node {
             name: self.settings.name.clone(),
             keys: self.settings.keys,
             now,
-            standing: self.standing,
+            phase: self.phase,
             entries: live(cache),
             port: self.settings.port,
         }
@@ -182,8 +182,8 @@ impl Node {
     }
 
     #[must_use]
-    pub fn standing(&self) -> MemberPhase {
-        self.standing
+    pub fn phase(&self) -> MemberPhase {
+        self.phase
     }
 
     fn on_linked<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, direction: Direction, hello: &Hello) {
@@ -191,17 +191,17 @@ impl Node {
             step.effects.push(NodeEffect::Close { link: replaced, why: "the member opened another connection" });
             self.forget_link(step, replaced, hello.node, direction);
         }
-        self.align(step, hello.standing, hello.now);
+        self.align(step, hello.phase, hello.now);
         self.align_with_joiner(step, hello);
         step.effects.push(NodeEffect::MembersChanged);
         self.recompute_owners(step);
         // The greeting was written before the connection counted as up, and may be outdated.
-        self.send(step, vec![link], Message::Update { standing: self.standing, keys: self.settings.keys });
+        self.send(step, vec![link], Message::Update { phase: self.phase, keys: self.settings.keys });
         if direction == Direction::Dialled {
             self.repeat_changes(step, link);
         }
         // From now on this node pushes what it learns to the member. A comparison brings it what was learned before.
-        if direction == Direction::Dialled && self.standing == MemberPhase::Joined {
+        if direction == Direction::Dialled && self.phase == MemberPhase::Joined {
             self.syncs.want(link);
         }
     }
@@ -226,7 +226,7 @@ impl Node {
 
     fn on_message<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, message: Message) {
         let Some(member) = self.members.at_mut(link) else { return };
-        let (node, standing) = (member.node, member.standing);
+        let (node, phase) = (member.node, member.phase);
         let shares_a_key = members::share_a_key(&self.settings.keys, &member.keys);
         if std::mem::take(&mut member.unresponsive) {
             self.recompute_owners(step);
@@ -235,11 +235,11 @@ impl Node {
             // Greetings are handled before the node sees the connection, and unknown messages are skipped.
             Message::Hello(_) | Message::Refused(_) | Message::Unknown(_) => {}
             Message::Facts { sent, facts } => {
-                self.align(step, standing, sent);
+                self.align(step, phase, sent);
                 self.receive_facts(step, link, sent, &facts);
             }
             Message::Searches { sent, update } => {
-                self.align(step, standing, sent);
+                self.align(step, phase, sent);
                 step.effects.push(NodeEffect::Searches(update));
             }
             // Without a common key the member cannot use anything that this node holds. A correct member does not ask.
@@ -254,7 +254,7 @@ impl Node {
             }
             Message::SnapshotRequest { cursor } => self.send_snapshot(step, link, cursor),
             Message::SnapshotPart { sent, facts, next } => {
-                self.align(step, standing, sent);
+                self.align(step, phase, sent);
                 self.take_snapshot(step, link, &facts, next);
             }
             Message::Compare { sync, cut, root } => self.on_compare(step, link, sync, cut, root),
@@ -275,7 +275,7 @@ impl Node {
             }
             Message::Reply { number, body } => self.on_reply(step, link, number, body),
             Message::Ping { now, number } => {
-                self.align(step, standing, now);
+                self.align(step, phase, now);
                 let (now, entries) = (step.now, live(step.cache));
                 self.send(step, vec![link], Message::Pong { now, number, entries });
             }
@@ -285,17 +285,17 @@ impl Node {
                 {
                     step.effects.push(NodeEffect::MembersChanged);
                 }
-                self.align(step, standing, now);
+                self.align(step, phase, now);
             }
-            Message::Update { standing, keys } => self.on_update(step, link, standing, keys),
+            Message::Update { phase, keys } => self.on_update(step, link, phase, keys),
         }
     }
 
-    fn on_update<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, standing: MemberPhase, keys: KeyIds) {
+    fn on_update<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, phase: MemberPhase, keys: KeyIds) {
         let Some(member) = self.members.at_mut(link) else { return };
         let rotated = member.keys != keys;
-        let joined = member.standing == MemberPhase::Joining && standing == MemberPhase::Joined;
-        member.standing = member.standing.max(standing);
+        let joined = member.phase == MemberPhase::Joining && phase == MemberPhase::Joined;
+        member.phase = member.phase.max(phase);
         member.keys = keys;
         let channel = member.dialled;
         step.effects.push(NodeEffect::MembersChanged);
@@ -313,7 +313,7 @@ impl Node {
 
     fn on_keys_rotated<S>(&mut self, step: &mut NodeStep<'_, S>, keys: KeyIds) {
         self.settings.keys = keys;
-        self.announce_standing(step);
+        self.announce_phase(step);
         self.recompute_owners(step);
         self.sync_with_all_members();
     }
@@ -341,8 +341,8 @@ impl Node {
         step.effects.push(NodeEffect::OwnersChanged);
     }
 
-    fn announce_standing<S>(&mut self, step: &mut NodeStep<'_, S>) {
-        let message = Message::Update { standing: self.standing, keys: self.settings.keys };
+    fn announce_phase<S>(&mut self, step: &mut NodeStep<'_, S>) {
+        let message = Message::Update { phase: self.phase, keys: self.settings.keys };
         let links = self.members.all_links();
         self.send(step, links, message);
     }

@@ -116,7 +116,7 @@ impl Node {
         let beat = self.beat;
         self.syncs.active.take_if(|active| beat.since(active.since) > SYNC_TIMEOUT_BEATS);
         self.syncs.served.retain(|_, served| beat.since(served.since) <= SYNC_TIMEOUT_BEATS);
-        if !beat.0.is_multiple_of(SYNC_INTERVAL_BEATS) || self.standing != MemberPhase::Joined {
+        if !beat.0.is_multiple_of(SYNC_INTERVAL_BEATS) || self.phase != MemberPhase::Joined {
             return;
         }
         let evicted = step.cache.evictions();
@@ -173,7 +173,7 @@ impl Node {
             let stats = step.cache.stats();
             stats.live + stats.names > FACTS_PER_EXCHANGE
         };
-        let is_joining = |link| self.members.at(link).is_some_and(|member| member.standing == MemberPhase::Joining);
+        let is_joining = |link| self.members.at(link).is_some_and(|member| member.phase == MemberPhase::Joining);
         let link = self.syncs.wanted.keys().copied().find(|&link| !(is_joining(link) && is_large()))?;
         self.syncs.wanted.remove_entry(&link)
     }

@@ -178,8 +178,7 @@ impl Network {
                 NodeEffect::Joined { complete } => {
                     let pod = &mut self.pods[at];
                     pod.joined = Some(complete);
-                    pod.joined_before =
-                        pod.node.members().filter(|member| member.standing == MemberPhase::Joined).count();
+                    pod.joined_before = pod.node.members().filter(|member| member.phase == MemberPhase::Joined).count();
                 }
                 NodeEffect::Left => self.pods[at].left = true,
                 NodeEffect::Answer { link, number, query } => {
@@ -299,7 +298,7 @@ fn a_joiner_has_everything_before_it_serves() {
     network.handle(late, NodeEvent::Discovered { others: 3 });
     network.run();
     let pod = &network.pods[late];
-    assert_eq!((pod.joined, pod.node.standing()), (Some(true), MemberPhase::Joined));
+    assert_eq!((pod.joined, pod.node.phase()), (Some(true), MemberPhase::Joined));
     assert_eq!(pod.cache.stats().live, 3_000);
     assert_eq!(pod.now, network.pods[0].now, "a joiner goes by the time of those whom it joins");
 }

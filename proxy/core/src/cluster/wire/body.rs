@@ -1,7 +1,7 @@
 //! Every kind of message, field by field. A field never changes its place; new ones are appended.
 
 use super::facts::{self, put_verdict, tick};
-use super::member::{hello, keys, put_hello, put_keys, refusal, refusal_code, standing, standing_code};
+use super::member::{hello, keys, phase, phase_code, put_hello, put_keys, refusal, refusal_code};
 use super::reader::{Reader, fields, flag, option, put_option, put_records};
 use super::tree::{MAX_SUMS, checked_child_count, leaves, put_leaves, put_sums, sums};
 use super::{DecodeError, EncodeError, MAX_QUERY_BYTES, OPTIONAL, searches};
@@ -95,8 +95,8 @@ pub(super) fn put(message: &Message, out: &mut Vec<u8>) -> Result<(), EncodeErro
         Message::Pong { now, number, entries } => {
             fields(begin(out, PONG), &[&now.0.to_le_bytes(), &number.to_le_bytes(), &entries.to_le_bytes()])
         }
-        Message::Update { standing, keys } => {
-            fields(begin(out, UPDATE), &[&[standing_code(*standing)]])?;
+        Message::Update { phase, keys } => {
+            fields(begin(out, UPDATE), &[&[phase_code(*phase)]])?;
             put_keys(out, keys);
             Ok(())
         }
@@ -163,7 +163,7 @@ pub(super) fn read(frame: &[u8]) -> Result<Message, DecodeError> {
         REPLY => Message::Reply { number: reader.u64()?, body: query(reader)? },
         PING => Message::Ping { now: tick(reader.u64()?), number: reader.u64()? },
         PONG => Message::Pong { now: tick(reader.u64()?), number: reader.u64()?, entries: reader.u32()? },
-        UPDATE => Message::Update { standing: standing(reader.u8()?)?, keys: keys(reader)? },
+        UPDATE => Message::Update { phase: phase(reader.u8()?)?, keys: keys(reader)? },
         SEARCHES_CHANGED => Message::Searches { sent: tick(reader.u64()?), update: searches::change(reader)? },
         SEARCH_ANSWERED => Message::Searches { sent: tick(reader.u64()?), update: searches::answer(reader)? },
         unknown if unknown & OPTIONAL != 0 => Message::Unknown(unknown),

@@ -6,13 +6,13 @@ use super::{DecodeError, EncodeError};
 use crate::cluster::message::{Hello, HelloRefusal, KeyId, KeyIds, MemberPhase, NodeId};
 
 pub(super) fn put_hello(out: &mut Vec<u8>, hello: &Hello) -> Result<(), EncodeError> {
-    let Hello { oldest, newest, features, cluster, node, name, keys, now, standing, entries, port } = hello;
+    let Hello { oldest, newest, features, cluster, node, name, keys, now, phase, entries, port } = hello;
     // These two stay in their place in every protocol version, so that members can find out that they have none in
     // common.
     fields(out, &[&oldest.to_le_bytes(), &newest.to_le_bytes()])?;
     fields(out, &[&features.to_le_bytes(), &node.0.to_le_bytes()])?;
     put_keys(out, keys);
-    fields(out, &[&now.0.to_le_bytes(), &[standing_code(*standing)], &entries.to_le_bytes()])?;
+    fields(out, &[&now.0.to_le_bytes(), &[phase_code(*phase)], &entries.to_le_bytes()])?;
     put_text(out, cluster)?;
     put_text(out, name)?;
     fields(out, &[&port.to_le_bytes()])
@@ -22,10 +22,10 @@ pub(super) fn hello(reader: &mut Reader<'_>) -> Result<Hello, DecodeError> {
     // In the order on the wire.
     let (oldest, newest, features) = (reader.u16()?, reader.u16()?, reader.u64()?);
     let (node, keys, now) = (NodeId(reader.u64()?), keys(reader)?, tick(reader.u64()?));
-    let (standing, entries) = (standing(reader.u8()?)?, reader.u32()?);
+    let (phase, entries) = (phase(reader.u8()?)?, reader.u32()?);
     let (cluster, name) = (reader.text()?, reader.text()?);
     let port = reader.u16()?;
-    Ok(Hello { oldest, newest, features, cluster, node, name, keys, now, standing, entries, port })
+    Ok(Hello { oldest, newest, features, cluster, node, name, keys, now, phase, entries, port })
 }
 
 pub(super) fn put_keys(out: &mut Vec<u8>, keys: &KeyIds) {
@@ -38,15 +38,15 @@ pub(super) fn keys(reader: &mut Reader<'_>) -> Result<KeyIds, DecodeError> {
     Ok(KeyIds { current: KeyId(reader.u64()?), previous: option(reader)?.map(KeyId) })
 }
 
-pub(super) fn standing_code(standing: MemberPhase) -> u8 {
-    match standing {
+pub(super) fn phase_code(phase: MemberPhase) -> u8 {
+    match phase {
         MemberPhase::Joining => 0,
         MemberPhase::Joined => 1,
         MemberPhase::Leaving => 2,
     }
 }
 
-pub(super) fn standing(code: u8) -> Result<MemberPhase, DecodeError> {
+pub(super) fn phase(code: u8) -> Result<MemberPhase, DecodeError> {
     match code {
         0 => Ok(MemberPhase::Joining),
         1 => Ok(MemberPhase::Joined),
