@@ -4,6 +4,6 @@ use bindproxy_core::store::Release;
 use tokio::sync::oneshot;
 
 /// The channel to a waiting session of this process.
-pub type Session = oneshot::Sender<Release>;
+pub type ReleaseSender = oneshot::Sender<Release>;
 
-pub type Waiter = bindproxy_core::cluster::waiter::Waiter<Session>;
+pub type Waiter = bindproxy_core::cluster::waiter::Waiter<ReleaseSender>;

@@ -23,7 +23,7 @@ pub struct AccountGuard {
 }
 
 impl Gate {
-    /// Performs [`super::Step::Lock`].
+    /// Performs [`Step::Lock`](bindproxy_core::decision::step::Step::Lock).
     pub async fn lock_account(
         self: &Arc<Self>,
         lock: AccountLock,

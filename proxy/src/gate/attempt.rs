@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::decision::Accounts;
-use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, Permit};
+use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, OwnerAnswer};
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
-use bindproxy_core::decision::step::{self, Driver, Output, Protection, Request, SprayCheck, StepResult};
+use bindproxy_core::decision::step::{Driver, Output, Protection, Request, SprayCheck, Step, StepResult};
 use bindproxy_core::store::{BindCache, Credential, ProvisionalFailure, Release, Source, Verdict};
 use bindproxy_core::time::{ProcessTick, Tick};
 use tokio::sync::oneshot;
@@ -17,7 +17,6 @@ use crate::cluster::waiter::Waiter;
 
 /// Receives the verdict of an equal bind, or the lease if that bind ended without one.
 pub type Ticket = oneshot::Receiver<Release>;
-pub type Step = step::Step<Ticket>;
 
 /// A bind at the gate, at one moment.
 pub struct Presented<'a> {
@@ -47,7 +46,7 @@ pub enum Lookup {
     /// The limit on guessing has stopped the source, which gets this answer whatever its password is.
     Stopped(Arc<Verdict>),
     /// The attempt, with its first step.
-    Open(Attempt, Step),
+    Open(Attempt, Step<Ticket>),
 }
 
 impl Driver for Presented<'_> {
@@ -110,7 +109,11 @@ impl Presented<'_> {
 impl Attempt {
     /// Returns the next step, and the failure if the directory has refused the password without showing that it has the
     /// account.
-    pub fn advance(&mut self, presented: &Presented<'_>, happened: StepResult) -> (Step, Option<ProvisionalFailure>) {
+    pub fn advance(
+        &mut self,
+        presented: &Presented<'_>,
+        happened: StepResult,
+    ) -> (Step<Ticket>, Option<ProvisionalFailure>) {
         let mut out = Output::default();
         self.step_began = presented.now;
         let step = self.flow.advance(presented, happened, &mut out);
@@ -122,7 +125,9 @@ impl Attempt {
     /// Performs [`Step::AskOwner`], for up to `limit`.
     pub async fn ask_owner(&mut self, limit: Duration) -> StepResult {
         let Self { gate, flow, step_began: _, report } = self;
-        let (clock, Some(cluster)) = (gate.clock, gate.cluster()) else { return StepResult::OwnerAnswered(Permit::Go) };
+        let (clock, Some(cluster)) = (gate.clock, gate.cluster()) else {
+            return StepResult::OwnerAnswered(OwnerAnswer::Go);
+        };
         let mut rules = AskOwner::new(cluster.is_strict(), clock.now(), limit);
         let mut question = cluster.ask(flow.credential());
         let mut next = AskOwnerStep::Await;
@@ -148,9 +153,9 @@ impl Attempt {
                         }
                     }
                 }
-                AskOwnerStep::Decided(permit, result) => {
+                AskOwnerStep::Decided(answer, result) => {
                     gate.metrics.cluster().lease(result);
-                    return StepResult::OwnerAnswered(permit);
+                    return StepResult::OwnerAnswered(answer);
                 }
             };
         }

@@ -30,12 +30,12 @@ impl Gate {
 mod tests {
     use std::sync::Arc;
 
-    use bindproxy_core::decision::step::{Protection, StepResult};
+    use bindproxy_core::decision::step::{Protection, Step, StepResult};
     use bindproxy_core::store::{LdapVersion, NameQuery, Outcome, Source, Verdict};
 
     use super::*;
     use crate::codec::{build, frame};
-    use crate::gate::{Attempt, Step};
+    use crate::gate::Attempt;
     use crate::worker::tests::worker;
 
     const WRONG: u32 = 49;

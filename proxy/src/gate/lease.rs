@@ -4,11 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::decision::step::{FlowError, Protection, Request};
+use bindproxy_core::decision::step::{FlowError, Protection, Request, Step};
 use bindproxy_core::store::{LdapVersion, Source, Verdict};
 
 use super::Gate;
-use super::attempt::{Attempt, Lookup, Presented, Step, await_equal};
+use super::attempt::{Attempt, Lookup, Presented, await_equal};
 
 /// The reason why an attempt does not get the lease.
 pub(super) enum NoLease {

@@ -34,7 +34,7 @@ use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
 pub use self::account_lock::AccountGuard;
-pub use self::attempt::{Attempt, Lookup, Presented, Step, await_equal};
+pub use self::attempt::{Attempt, Lookup, Presented, Ticket, await_equal};
 use self::failure_stats::FailureStats;
 pub use self::failure_stats::{Event, RecordedEvent};
 pub use self::login_slots::{LoginSlots, SlotGuard, SlotRequest, await_slot};
@@ -127,7 +127,7 @@ impl Gate {
         self.accounts.record_key_without_read(self.cache(), name)
     }
 
-    /// Begins [`Step::TakeSlot`].
+    /// Begins [`Step::TakeSlot`](bindproxy_core::decision::step::Step::TakeSlot).
     #[must_use]
     pub fn request_slot(&self, slots: Slots, now: ProcessTick) -> (SlotRequest, LoginRate) {
         self.login_slots.request(slots, now)

@@ -3,7 +3,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use bindproxy_core::store::sprays::{Insertion, Login, PasswordHash, Sprays};
+use bindproxy_core::store::sprays::{Insertion, ObservedBind, PasswordHash, Sprays};
 use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 use rand::RngExt as _;
@@ -63,20 +63,20 @@ impl SprayWatch {
 
     /// Returns true if a bind with this password must not reach the directory, and counts the refusal.
     #[must_use]
-    pub fn refuse(&self, password: &[u8], login: &Login<'_>, now: ProcessTick) -> bool {
-        self.with_hash(password, |tables, hash| tables.refuse(hash, login, now))
+    pub fn refuse(&self, password: &[u8], bind: &ObservedBind<'_>, now: ProcessTick) -> bool {
+        self.with_hash(password, |tables, hash| tables.refuse(hash, bind, now))
     }
 
     /// Counts a password that was wrong.
-    pub fn failed(&self, password: &[u8], login: &Login<'_>, now: ProcessTick) {
-        if self.with_hash(password, |tables, hash| tables.failed(hash, login, now) == Insertion::Evicted) {
+    pub fn failed(&self, password: &[u8], bind: &ObservedBind<'_>, now: ProcessTick) {
+        if self.with_hash(password, |tables, hash| tables.failed(hash, bind, now) == Insertion::Evicted) {
             self.metrics.evictions.inc();
         }
     }
 
     /// Records a hit if a password that was right is sprayed. While none is, the password is not hashed.
-    pub fn accepted(&self, password: &[u8], login: &Login<'_>, now: ProcessTick) {
-        if self.has_any(now) && self.with_hash(password, |tables, hash| tables.accepted(hash, login, now)) {
+    pub fn accepted(&self, password: &[u8], bind: &ObservedBind<'_>, now: ProcessTick) {
+        if self.has_any(now) && self.with_hash(password, |tables, hash| tables.accepted(hash, bind, now)) {
             self.metrics.hits.inc();
         }
     }

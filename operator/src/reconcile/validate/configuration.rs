@@ -7,7 +7,7 @@ use std::num::TryFromIntError;
 use bindproxy_config as config;
 use bindproxy_config::{Config, ConfigHash, RestartOnly, Seconds};
 
-use super::mounts::{Files, Server, directory_credentials};
+use super::mounts::{Files, ServerMounts, directory_credentials};
 use crate::crd::{self, BindProxySpec, Listener, ProxyProtocolMode};
 use crate::identity::Identity;
 use crate::reconcile::outcome::{Refusal, RefusalReason};
@@ -212,7 +212,7 @@ fn upstream(from: &crd::Upstream) -> Result<config::Upstream, TryFromIntError> {
         socket: None,
         priority: u32::try_from(*priority)?,
         weight: u32::try_from(*weight)?,
-        tls: client_tls(tls, &Server::upstream(from)),
+        tls: client_tls(tls, &ServerMounts::upstream(from)),
         insecure_allow_cleartext: insecure_allow_cleartext.unwrap_or_default(),
         insecure_allow_anonymous: insecure_allow_anonymous.unwrap_or_default(),
     })
@@ -250,11 +250,14 @@ fn relay_target(relay: &crd::Relay, from: &crd::RelayTarget) -> Result<config::R
         socket: None,
         priority: u32::try_from(*priority)?,
         weight: u32::try_from(*weight)?,
-        tls: client_tls(tls, &Server::target(relay, from)),
+        tls: client_tls(tls, &ServerMounts::target(relay, from)),
     })
 }
 
-fn client_tls<Mode: Copy + Into<Used>, Used>(from: &crd::ClientTls<Mode>, server: &Server) -> config::ClientTls<Used> {
+fn client_tls<Mode: Copy + Into<Used>, Used>(
+    from: &crd::ClientTls<Mode>,
+    server: &ServerMounts,
+) -> config::ClientTls<Used> {
     let crd::ClientTls {
         mode,
         min_version,
@@ -381,7 +384,7 @@ fn audit_config(from: &crd::Audit) -> Result<config::Audit, TryFromIntError> {
         u16::try_from(*port).map(|port| config::SyslogServer {
             host: host.clone(),
             port,
-            tls: client_tls(tls, &Server::syslog()),
+            tls: client_tls(tls, &ServerMounts::syslog()),
         })
     });
     Ok(config::Audit {

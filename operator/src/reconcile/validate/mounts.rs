@@ -62,14 +62,14 @@ pub(super) fn directory_credentials() -> (PathBuf, PathBuf) {
     (path("directory", USERNAME), path("directory", PASSWORD))
 }
 
-/// A server that the pods call.
-pub(super) struct Server {
+/// Names the volumes and folders for the TLS files of a server that the pods call.
+pub(super) struct ServerMounts {
     /// The prefix of the names of its volumes and folders.
     kind: &'static str,
     name: String,
 }
 
-impl Server {
+impl ServerMounts {
     pub(super) fn upstream(upstream: &Upstream) -> Self {
         Self { kind: "upstream", name: upstream.name.clone() }
     }
@@ -159,14 +159,14 @@ pub(super) fn mounts(spec: &BindProxySpec, identity: &Identity) -> Vec<Mount> {
         });
     }
     for upstream in &spec.upstreams {
-        mounts.extend(Server::upstream(upstream).mounts(&upstream.tls));
+        mounts.extend(ServerMounts::upstream(upstream).mounts(&upstream.tls));
     }
     if let Some(syslog) = spec.syslog() {
-        mounts.extend(Server::syslog().mounts(&syslog.tls));
+        mounts.extend(ServerMounts::syslog().mounts(&syslog.tls));
     }
     for relay in &spec.relays {
         for target in &relay.targets {
-            mounts.extend(Server::target(relay, target).mounts(&target.tls));
+            mounts.extend(ServerMounts::target(relay, target).mounts(&target.tls));
         }
     }
     mounts

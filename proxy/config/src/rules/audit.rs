@@ -1,6 +1,6 @@
 //! Rules for `audit`.
 
-use super::servers::{Kind, Server};
+use super::servers::{Kind, ServerFields};
 use crate::problem::Report;
 use crate::{Audit, AuditOutput, RelayTlsMode, SyslogServer};
 
@@ -12,7 +12,7 @@ pub(super) fn check(audit: &Audit, report: &mut Report) {
         report.problem("audit.output", &[], "exactly one output is needed", remedy);
     }
     if let Some(SyslogServer { host, port, tls }) = syslog {
-        let server = Server {
+        let server = ServerFields {
             kind: Kind::Target,
             path: "audit.output.syslog",
             host: Some(host),

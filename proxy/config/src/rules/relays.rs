@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::net::IpAddr;
 
 use super::name;
-use super::servers::{Kind, Server};
+use super::servers::{Kind, ServerFields};
 use crate::problem::Report;
 use crate::shape::nearest;
 use crate::tree::quoted;
@@ -60,7 +60,7 @@ fn check_relay_exists(report: &mut Report, path: &str, wanted: &str, relays: &[R
 }
 
 fn check_target(report: &mut Report, path: &str, target: &RelayTarget) {
-    let server = Server {
+    let server = ServerFields {
         kind: Kind::Target,
         path,
         host: target.host.as_deref(),

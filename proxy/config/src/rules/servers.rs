@@ -9,8 +9,8 @@ use crate::problem::Report;
 use crate::tree::quoted;
 use crate::{ClientTls, HostPort, TlsVersion};
 
-/// A server, as far as the rules for upstreams and targets agree.
-pub(super) struct Server<'a, Mode> {
+/// The fields of a server, as far as the rules for upstreams and targets agree.
+pub(super) struct ServerFields<'a, Mode> {
     pub(super) kind: Kind,
     pub(super) path: &'a str,
     pub(super) host: Option<&'a str>,
@@ -34,7 +34,7 @@ impl Kind {
     }
 }
 
-impl<Mode> Server<'_, Mode> {
+impl<Mode> ServerFields<'_, Mode> {
     /// Checks `host`, `port` and `socket`.
     pub(super) fn check_place(&self, report: &mut Report) {
         let path = self.path;

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::net::IpAddr;
 
-use super::servers::{Kind, Server};
+use super::servers::{Kind, ServerFields};
 use super::{discover, name};
 use crate::problem::Report;
 use crate::tree::quoted;
@@ -21,7 +21,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
     for (index, upstream) in config.upstreams.iter().enumerate() {
         let path = format!("upstreams[{index}]");
         name(report, &format!("{path}.name"), &upstream.name, &mut names);
-        let server = Server {
+        let server = ServerFields {
             kind: Kind::Upstream,
             path: &path,
             host: upstream.host.as_deref(),

@@ -39,7 +39,7 @@ pub enum AskOwnerStep {
     /// Wait for a reply until [`AskOwner::due`].
     Await,
     /// Done.
-    Decided(Permit, LeaseResult),
+    Decided(OwnerAnswer, LeaseResult),
 }
 
 /// How the request for a lease has ended, for the metrics.
@@ -57,8 +57,9 @@ pub enum LeaseResult {
     Busy,
 }
 
+/// What the bind does after the owner's last reply, or after its silence.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Permit {
+pub enum OwnerAnswer {
     /// Ask the directory.
     Go,
     /// Answer with the verdict of an identical attempt.
@@ -99,25 +100,25 @@ impl AskOwner {
                 self.told_to_wait = true;
                 AskOwnerStep::Await
             }
-            Permission::Granted | Permission::Free => AskOwnerStep::Decided(Permit::Go, result),
-            Permission::Verdict(verdict) => AskOwnerStep::Decided(Permit::Answer(verdict), LeaseResult::Verdict),
+            Permission::Granted | Permission::Free => AskOwnerStep::Decided(OwnerAnswer::Go, result),
+            Permission::Verdict(verdict) => AskOwnerStep::Decided(OwnerAnswer::Answer(verdict), LeaseResult::Verdict),
             // The owner went away while this attempt waited. All attempts that waited there ask the next owner, which
             // lets one of them continue.
             Permission::AskAgain | Permission::Unable if self.told_to_wait => self.start_over(now),
             Permission::AskAgain => AskOwnerStep::Ask,
             Permission::Unable if self.strict => AskOwnerStep::AskAfter(RETRY_PAUSE),
-            Permission::Unable => AskOwnerStep::Decided(Permit::Go, LeaseResult::Unleased),
+            Permission::Unable => AskOwnerStep::Decided(OwnerAnswer::Go, LeaseResult::Unleased),
         }
     }
 
     /// Processes the absence of a reply until [`Self::due`].
     pub fn late(&mut self, now: ProcessTick) -> AskOwnerStep {
         if now >= self.give_up_at {
-            AskOwnerStep::Decided(Permit::TimedOut, LeaseResult::Waited)
+            AskOwnerStep::Decided(OwnerAnswer::TimedOut, LeaseResult::Waited)
         } else if self.strict {
-            AskOwnerStep::Decided(Permit::Busy, LeaseResult::Busy)
+            AskOwnerStep::Decided(OwnerAnswer::Busy, LeaseResult::Busy)
         } else if self.one_was_silent {
-            AskOwnerStep::Decided(Permit::Go, LeaseResult::Unleased)
+            AskOwnerStep::Decided(OwnerAnswer::Go, LeaseResult::Unleased)
         } else {
             // The silent owner is skipped from now on, so this asks the next one.
             self.one_was_silent = true;
@@ -138,13 +139,13 @@ mod tests {
         assert_eq!(attempt.due(), ProcessTick(100));
         assert_eq!(attempt.late(ProcessTick(100)), AskOwnerStep::Ask);
         assert_eq!(attempt.due(), ProcessTick(200));
-        assert_eq!(attempt.late(ProcessTick(200)), AskOwnerStep::Decided(Permit::Go, LeaseResult::Unleased));
+        assert_eq!(attempt.late(ProcessTick(200)), AskOwnerStep::Decided(OwnerAnswer::Go, LeaseResult::Unleased));
     }
 
     #[test]
     fn a_lease_is_not_waited_for_from_an_owner_that_cannot_answer() {
         let step = AskOwner::new(false, ProcessTick(0), LIMIT).told(Permission::Unable, ProcessTick(1));
-        assert_eq!(step, AskOwnerStep::Decided(Permit::Go, LeaseResult::Unleased));
+        assert_eq!(step, AskOwnerStep::Decided(OwnerAnswer::Go, LeaseResult::Unleased));
     }
 
     #[test]
@@ -152,7 +153,7 @@ mod tests {
         let mut attempt = AskOwner::new(true, ProcessTick(0), LIMIT);
         assert_eq!(attempt.told(Permission::Unable, ProcessTick(1)), AskOwnerStep::AskAfter(RETRY_PAUSE));
         assert_eq!(attempt.due(), ProcessTick(2_000));
-        assert_eq!(attempt.late(ProcessTick(2_000)), AskOwnerStep::Decided(Permit::Busy, LeaseResult::Busy));
+        assert_eq!(attempt.late(ProcessTick(2_000)), AskOwnerStep::Decided(OwnerAnswer::Busy, LeaseResult::Busy));
     }
 
     #[test]
@@ -165,7 +166,7 @@ mod tests {
             assert_eq!(attempt.due(), ProcessTick(5_100));
             assert_eq!(
                 attempt.told(Permission::Granted, ProcessTick(5_001)),
-                AskOwnerStep::Decided(Permit::Go, LeaseResult::Granted)
+                AskOwnerStep::Decided(OwnerAnswer::Go, LeaseResult::Granted)
             );
         }
     }
@@ -174,6 +175,9 @@ mod tests {
     fn the_wait_for_an_identical_bind_ends_with_the_request_timeout() {
         let mut attempt = AskOwner::new(false, ProcessTick(0), LIMIT);
         attempt.told(Permission::Waiting, ProcessTick(1));
-        assert_eq!(attempt.late(ProcessTick(10_000)), AskOwnerStep::Decided(Permit::TimedOut, LeaseResult::Waited));
+        assert_eq!(
+            attempt.late(ProcessTick(10_000)),
+            AskOwnerStep::Decided(OwnerAnswer::TimedOut, LeaseResult::Waited)
+        );
     }
 }

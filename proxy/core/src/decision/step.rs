@@ -8,7 +8,7 @@ use bindproxy_config::SoftLockout;
 
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
-use super::ask_owner::Permit;
+use super::ask_owner::OwnerAnswer;
 use super::login_queue::LoginRate;
 pub use super::login_queue::{SlotResult, Slots};
 use super::unprotected::UnprotectedAttempt;
@@ -147,7 +147,7 @@ pub enum Step<Ticket> {
 pub enum StepResult {
     /// `None` if the other bind took too long.
     Released(Option<Release>),
-    OwnerAnswered(Permit),
+    OwnerAnswered(OwnerAnswer),
     Locked(Result<(), FlowError>),
     /// The lock was free, and the bind still has the connection of its last read.
     LockedWithoutWaiting,

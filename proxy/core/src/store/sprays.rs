@@ -33,7 +33,7 @@ pub struct PasswordHash(pub u64);
 
 /// A bind without its password.
 #[derive(Clone, Copy, Debug)]
-pub struct Login<'a> {
+pub struct ObservedBind<'a> {
     pub name: &'a [u8],
     pub key: NameKey,
     /// `None` if the name was not resolved.
@@ -42,7 +42,7 @@ pub struct Login<'a> {
     pub listener: &'a Arc<str>,
 }
 
-impl Login<'_> {
+impl ObservedBind<'_> {
     /// Returns 32 random bits that are the same for all known names of an account.
     fn account_bits(&self) -> u32 {
         self.account.map_or(self.key, |AccountId(id)| NameKey(id)).short()
@@ -182,11 +182,11 @@ impl Sprays {
     }
 
     /// Counts a password that was wrong.
-    pub fn failed(&mut self, hash: PasswordHash, login: &Login<'_>, now: ProcessTick) -> Insertion {
-        if self.note_attempt(hash, login, now).is_some() {
+    pub fn failed(&mut self, hash: PasswordHash, bind: &ObservedBind<'_>, now: ProcessTick) -> Insertion {
+        if self.note_attempt(hash, bind, now).is_some() {
             return Insertion::Enough;
         }
-        let (window, account) = (self.window(), login.account_bits());
+        let (window, account) = (self.window(), bind.account_bits());
         let set = &mut self.counted[(hash.0 % SETS as u64) as usize];
         let (place, room) = place_in(set, hash, window, now);
         let CountedPassword { hash: _, last, accounts } = &mut set[place];
@@ -201,10 +201,10 @@ impl Sprays {
         self.latest_number += 1;
         let first = earlier.first().map_or(now, |&(_, at)| tick(at));
         let names = earlier.len() as u32 + 1;
-        let spray = Spray { number: self.latest_number, names, refused: 0, source: login.source, first, last: now };
+        let spray = Spray { number: self.latest_number, names, refused: 0, source: bind.source, first, last: now };
         let mut sprayed = Sprayed { spray, accounts: Box::new([0; _]) };
         earlier.iter().map(|&(other, _)| other).chain([account]).for_each(|account| sprayed.add(account));
-        self.push_event(SprayEvent::Sprayed(spray, login.listener.clone()), MAX_SPRAYED);
+        self.push_event(SprayEvent::Sprayed(spray, bind.listener.clone()), MAX_SPRAYED);
         self.latest = self.latest.max(Some(now));
         self.sprayed.insert(hash, sprayed);
         match remove_oldest(&mut self.sprayed, MAX_SPRAYED, |sprayed| sprayed.spray.last) {
@@ -214,28 +214,28 @@ impl Sprays {
     }
 
     /// Returns true if a bind with this password must not reach the directory, and counts the refusal.
-    pub fn refuse(&mut self, hash: PasswordHash, login: &Login<'_>, now: ProcessTick) -> bool {
+    pub fn refuse(&mut self, hash: PasswordHash, bind: &ObservedBind<'_>, now: ProcessTick) -> bool {
         if self.rules.mode == SprayingMode::Report {
             return false;
         }
-        let Some(spray) = self.note_attempt(hash, login, now) else { return false };
+        let Some(spray) = self.note_attempt(hash, bind, now) else { return false };
         spray.refused += 1;
         if self.refused[0].len() >= REFUSED_NAMES_PER_GENERATION {
             self.refused.swap(0, 1);
             self.refused[0].clear();
         }
-        self.refused[0].insert(login.key.short(), second(now));
+        self.refused[0].insert(bind.key.short(), second(now));
         true
     }
 
     /// Returns true if a password that was right is sprayed, and records the hit. The hash is not kept.
-    pub fn accepted(&mut self, hash: PasswordHash, login: &Login<'_>, now: ProcessTick) -> bool {
+    pub fn accepted(&mut self, hash: PasswordHash, bind: &ObservedBind<'_>, now: ProcessTick) -> bool {
         let sprayed = self.sprayed.get(&hash).filter(|sprayed| now.since(sprayed.spray.last) < self.window());
         let Some(password) = sprayed.map(|sprayed| sprayed.spray.number) else { return false };
-        let hit = self.hits.entry((login.key, login.source)).or_insert_with(|| Hit {
-            name: login.name[..login.name.len().min(MAX_NAME_BYTES)].into(),
-            source: login.source,
-            listener: login.listener.clone(),
+        let hit = self.hits.entry((bind.key, bind.source)).or_insert_with(|| Hit {
+            name: bind.name[..bind.name.len().min(MAX_NAME_BYTES)].into(),
+            source: bind.source,
+            listener: bind.listener.clone(),
             password,
             count: 0,
             last: now,
@@ -283,11 +283,11 @@ impl Sprays {
     }
 
     /// Records another attempt with a password, if it is sprayed.
-    fn note_attempt(&mut self, hash: PasswordHash, login: &Login<'_>, now: ProcessTick) -> Option<&mut Spray> {
+    fn note_attempt(&mut self, hash: PasswordHash, bind: &ObservedBind<'_>, now: ProcessTick) -> Option<&mut Spray> {
         let window = self.window();
         let sprayed = self.sprayed.get_mut(&hash).filter(|sprayed| now.since(sprayed.spray.last) < window)?;
-        sprayed.add(login.account_bits());
-        (sprayed.spray.source, sprayed.spray.last) = (login.source, now);
+        sprayed.add(bind.account_bits());
+        (sprayed.spray.source, sprayed.spray.last) = (bind.source, now);
         self.latest = self.latest.max(Some(now));
         Some(&mut sprayed.spray)
     }

@@ -13,7 +13,7 @@ use super::outbox::{Frame, Pushed};
 use super::{Mesh, link};
 use crate::cluster::handle::GatherReply;
 use crate::cluster::report;
-use crate::cluster::waiter::Session;
+use crate::cluster::waiter::ReleaseSender;
 use crate::metrics::cluster::{ClusterRejection, MessageDirection, PeerState, SyncResult};
 
 impl Mesh {
@@ -27,7 +27,11 @@ impl Mesh {
     }
 
     /// Performs all effects. Events that result are appended to `events`.
-    pub(in crate::cluster) fn perform(&self, effects: Vec<NodeEffect<Session>>, events: &mut VecDeque<NodeEvent>) {
+    pub(in crate::cluster) fn perform(
+        &self,
+        effects: Vec<NodeEffect<ReleaseSender>>,
+        events: &mut VecDeque<NodeEvent>,
+    ) {
         for effect in effects {
             match effect {
                 NodeEffect::Send { links, message, repairable } => self.send(&links, &message, repairable),

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bindproxy_core::decision::account_lock::AccountLock;
 use bindproxy_core::decision::login_queue::AcceptedLogin;
 use bindproxy_core::decision::step::{
-    BindOutcome, FlowError, LOGIN_SLOT_TIMEOUT, RefusalReason, SlotResult, StepResult,
+    BindOutcome, FlowError, LOGIN_SLOT_TIMEOUT, RefusalReason, SlotResult, Step, StepResult,
 };
 use bindproxy_core::stats::{Failed, PasswordCounter};
 use bindproxy_core::store::{Outcome, ProvisionalFailure, Verdict};
@@ -20,7 +20,7 @@ use super::BindExchange;
 use super::forward::Answer;
 use super::simple::SimpleBind;
 use crate::codec::code;
-use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Step, await_equal, await_slot};
+use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Ticket, await_equal, await_slot};
 use crate::metrics::{BindDecision, BindResult};
 use crate::refusal::{ErrorAnswer, Refusal};
 use crate::upstream::health::address::Observation;
@@ -59,7 +59,7 @@ impl<'e, 'a> Decision<'e, 'a> {
         }
     }
 
-    pub(super) async fn run(&mut self, mut step: Step) {
+    pub(super) async fn run(&mut self, mut step: Step<Ticket>) {
         let request = self.exchange.request;
         let Some(simple) = request.parsed().as_ref().and_then(SimpleBind::of) else { return };
         loop {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bindproxy_core::decision::step::{Protection, Request};
+use bindproxy_core::decision::step::{Protection, Request, Step};
 use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::store::{NameKey, Verdict};
 use bindproxy_core::time::ProcessTick;
@@ -10,7 +10,7 @@ use bindproxy_core::time::ProcessTick;
 use super::simple::SimpleBind;
 use crate::codec::bind_request::{Authentication, BindRequest};
 use crate::config::CacheMode;
-use crate::gate::{Attempt, Lookup, Presented, Step};
+use crate::gate::{Attempt, Lookup, Presented, Ticket};
 use crate::refusal::Refusal;
 use crate::session::Session;
 
@@ -20,7 +20,7 @@ pub enum BindPlan {
     /// The limit on guessing has stopped the source.
     Stopped(Arc<Verdict>),
     /// Perform the steps of the decision, beginning with this one.
-    Decide(Attempt, Box<Step>),
+    Decide(Attempt, Box<Step<Ticket>>),
     /// Forward a bind that the cache does not cover: without a password, or with a version that the proxy does not know.
     Forward,
     /// Forward one step of a login that only the directory understands: SASL, an authentication choice that the proxy

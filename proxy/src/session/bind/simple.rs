@@ -3,7 +3,7 @@
 use bindproxy_core::account::AccountId;
 use bindproxy_core::decision::account_lock::escape_lock_password;
 use bindproxy_core::decision::step::{Request, SprayCheck};
-use bindproxy_core::store::sprays::{Login, SprayEvidence};
+use bindproxy_core::store::sprays::{ObservedBind, SprayEvidence};
 use bindproxy_core::store::{LdapVersion, NameKey};
 use bindproxy_core::time::ProcessTick;
 use zeroize::Zeroizing;
@@ -61,8 +61,8 @@ impl<'a> SimpleBind<'a> {
         }
     }
 
-    fn login<'s>(&'s self, session: &'s Session, key: NameKey, account: Option<AccountId>) -> Login<'s> {
-        Login { name: self.name, key, account, source: session.source, listener: &session.listener.name }
+    fn login<'s>(&'s self, session: &'s Session, key: NameKey, account: Option<AccountId>) -> ObservedBind<'s> {
+        ObservedBind { name: self.name, key, account, source: session.source, listener: &session.listener.name }
     }
 }
 

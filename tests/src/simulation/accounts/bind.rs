@@ -6,7 +6,7 @@ use bindproxy::config::SoftLockout;
 use bindproxy::gate::{SlotGuard, SlotRequest};
 use bindproxy_core::account::{AccountId, Lock};
 use bindproxy_core::decision::account_lock::{AccountLock, time_until_own_slice};
-use bindproxy_core::decision::ask_owner::Permit;
+use bindproxy_core::decision::ask_owner::OwnerAnswer;
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
 use bindproxy_core::decision::step::{
     Driver, Output, Protection, RefusalReason, Request, SlotResult, SprayCheck, Step, StepResult,
@@ -196,7 +196,7 @@ impl World {
                 Step::AskOwner => {
                     _owner = Some(self.turn(member, Turn::Password(name, password)).await);
                     (server, last_read) = (self.server_of(name), LastRead::Skipped);
-                    StepResult::OwnerAnswered(Permit::Go)
+                    StepResult::OwnerAnswered(OwnerAnswer::Go)
                 }
                 Step::Lock { lock, after } => {
                     (_lock, _slot) = (None, None);

@@ -2,7 +2,7 @@
 
 use super::facts::{self, put_verdict, tick};
 use super::member::{hello, keys, phase, phase_code, put_hello, put_keys, refusal, refusal_code};
-use super::reader::{Reader, fields, flag, option, put_option, put_records};
+use super::reader::{FrameReader, fields, flag, option, put_option, put_records};
 use super::tree::{MAX_SUMS, checked_child_count, leaves, put_leaves, put_sums, sums};
 use super::{DecodeError, EncodeError, MAX_QUERY_BYTES, OPTIONAL, searches};
 use crate::cluster::message::{AskId, KeyId, LeaseAnswer, Message, SyncId};
@@ -114,7 +114,7 @@ pub(super) fn put(message: &Message, out: &mut Vec<u8>) -> Result<(), EncodeErro
 
 /// Reads kind, flags and body. Bytes after the known fields belong to a later version and are ignored.
 pub(super) fn read(frame: &[u8]) -> Result<Message, DecodeError> {
-    let mut reader = Reader(frame);
+    let mut reader = FrameReader(frame);
     let [kind, _flags] = reader.array().map_err(|_| DecodeError::Length(frame.len()))?;
     let reader = &mut reader;
     Ok(match kind {
@@ -176,11 +176,11 @@ fn begin(out: &mut Vec<u8>, kind: u8) -> &mut Vec<u8> {
     out
 }
 
-fn sync(reader: &mut Reader<'_>) -> Result<SyncId, DecodeError> {
+fn sync(reader: &mut FrameReader<'_>) -> Result<SyncId, DecodeError> {
     reader.u32().map(SyncId)
 }
 
-fn ask(reader: &mut Reader<'_>) -> Result<AskId, DecodeError> {
+fn ask(reader: &mut FrameReader<'_>) -> Result<AskId, DecodeError> {
     reader.u64().map(AskId)
 }
 
@@ -204,7 +204,7 @@ fn put_answer(out: &mut Vec<u8>, ask: AskId, answer: &LeaseAnswer) -> Result<(),
     }
 }
 
-fn answer(reader: &mut Reader<'_>) -> Result<LeaseAnswer, DecodeError> {
+fn answer(reader: &mut FrameReader<'_>) -> Result<LeaseAnswer, DecodeError> {
     match reader.u8()? {
         0 => Ok(LeaseAnswer::Granted),
         1 => Ok(LeaseAnswer::Free),
@@ -228,7 +228,7 @@ fn put_conclusion(out: &mut Vec<u8>, ask: AskId, conclusion: &Conclusion) -> Res
     }
 }
 
-fn conclusion(reader: &mut Reader<'_>) -> Result<Conclusion, DecodeError> {
+fn conclusion(reader: &mut FrameReader<'_>) -> Result<Conclusion, DecodeError> {
     match reader.u8()? {
         0 => Ok(Conclusion::Verdict(facts::verdict(reader)?)),
         1 => Ok(Conclusion::Success),
@@ -245,7 +245,7 @@ fn put_query(out: &mut Vec<u8>, number: u64, body: &[u8]) -> Result<(), EncodeEr
     fields(out, &[&number.to_le_bytes(), &length.to_le_bytes(), body])
 }
 
-fn query(reader: &mut Reader<'_>) -> Result<Vec<u8>, DecodeError> {
+fn query(reader: &mut FrameReader<'_>) -> Result<Vec<u8>, DecodeError> {
     let length = reader.u32()? as usize;
     if length > MAX_QUERY_BYTES {
         return Err(DecodeError::Value("query length"));

@@ -8,7 +8,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::reader::{Reader, part, put_records, short};
+use super::reader::{FrameReader, part, put_records, short};
 use super::{DecodeError, EncodeError, OPTIONAL, events};
 use crate::account::PasswordVersion;
 use crate::store::EventTime;
@@ -193,13 +193,13 @@ pub(super) fn put_verdict(out: &mut Vec<u8>, verdict: &Verdict) -> Result<(), En
 }
 
 /// Reads a verdict, preceded by its length.
-pub(super) fn verdict(reader: &mut Reader<'_>) -> Result<Arc<Verdict>, DecodeError> {
+pub(super) fn verdict(reader: &mut FrameReader<'_>) -> Result<Arc<Verdict>, DecodeError> {
     let length = reader.u16()?;
     Ok(Arc::new(Verdict::from_octets(reader.take(length.into())?)?))
 }
 
 /// Reads facts that were sent at `sent` in cluster time, from which their remaining TTLs count.
-pub(super) fn read(reader: &mut Reader<'_>, sent: Tick) -> Result<Vec<Fact>, DecodeError> {
+pub(super) fn read(reader: &mut FrameReader<'_>, sent: Tick) -> Result<Vec<Fact>, DecodeError> {
     let count = reader.u16()?;
     let mut verdicts = Vec::new();
     for _ in 0..count {

@@ -1,7 +1,7 @@
 //! Encodes greetings, refusals, and the IDs of hashing keys.
 
 use super::facts::tick;
-use super::reader::{Reader, fields, option, put_option, put_text};
+use super::reader::{FrameReader, fields, option, put_option, put_text};
 use super::{DecodeError, EncodeError};
 use crate::cluster::message::{Hello, HelloRefusal, KeyId, KeyIds, MemberPhase, NodeId};
 
@@ -18,7 +18,7 @@ pub(super) fn put_hello(out: &mut Vec<u8>, hello: &Hello) -> Result<(), EncodeEr
     fields(out, &[&port.to_le_bytes()])
 }
 
-pub(super) fn hello(reader: &mut Reader<'_>) -> Result<Hello, DecodeError> {
+pub(super) fn hello(reader: &mut FrameReader<'_>) -> Result<Hello, DecodeError> {
     // In the order on the wire.
     let (oldest, newest, features) = (reader.u16()?, reader.u16()?, reader.u64()?);
     let (node, keys, now) = (NodeId(reader.u64()?), keys(reader)?, tick(reader.u64()?));
@@ -34,7 +34,7 @@ pub(super) fn put_keys(out: &mut Vec<u8>, keys: &KeyIds) {
     put_option(out, previous.map(|key| key.0));
 }
 
-pub(super) fn keys(reader: &mut Reader<'_>) -> Result<KeyIds, DecodeError> {
+pub(super) fn keys(reader: &mut FrameReader<'_>) -> Result<KeyIds, DecodeError> {
     Ok(KeyIds { current: KeyId(reader.u64()?), previous: option(reader)?.map(KeyId) })
 }
 

@@ -7,9 +7,9 @@ pub(super) const MAX_TEXT_BYTES: usize = 255;
 
 /// The unread rest of a frame.
 #[derive(Clone, Copy)]
-pub(super) struct Reader<'a>(pub(super) &'a [u8]);
+pub(super) struct FrameReader<'a>(pub(super) &'a [u8]);
 
-impl<'a> Reader<'a> {
+impl<'a> FrameReader<'a> {
     pub(super) fn take(&mut self, count: usize) -> Result<&'a [u8], DecodeError> {
         let (taken, rest) = self.0.split_at_checked(count).ok_or(DecodeError::Truncated)?;
         self.0 = rest;
@@ -77,7 +77,7 @@ impl<'a, const N: usize> FixedRecords<'a, N> {
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &'a [u8; N]> + use<'a, N> {
-        // `Reader::records` has checked that no record is shorter.
+        // `FrameReader::records` has checked that no record is shorter.
         self.bytes.chunks_exact(self.size).filter_map(<[u8]>::first_chunk)
     }
 }
@@ -114,12 +114,12 @@ pub(super) fn put_option(out: &mut Vec<u8>, number: Option<u64>) {
     out.extend_from_slice(&number.unwrap_or_default().to_le_bytes());
 }
 
-pub(super) fn option(reader: &mut Reader<'_>) -> Result<Option<u64>, DecodeError> {
+pub(super) fn option(reader: &mut FrameReader<'_>) -> Result<Option<u64>, DecodeError> {
     let (given, number) = (flag(reader)?, reader.u64()?);
     Ok(given.then_some(number))
 }
 
-pub(super) fn flag(reader: &mut Reader<'_>) -> Result<bool, DecodeError> {
+pub(super) fn flag(reader: &mut FrameReader<'_>) -> Result<bool, DecodeError> {
     match reader.u8()? {
         0 => Ok(false),
         1 => Ok(true),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::facts::tick;
-use super::reader::{Reader, fields, flag, short};
+use super::reader::{FrameReader, fields, flag, short};
 use super::{DecodeError, EncodeError};
 use crate::search_cache::update::{
     Answer, Bucket, CacheQuery, Change, ChangeScope, Key, MAX_SHARED_BYTES, RuleSetId, SearchUpdate,
@@ -23,7 +23,7 @@ pub(super) fn put_change(out: &mut Vec<u8>, change: &Change) -> Result<(), Encod
     fields(out, &[&rule_set.0.to_le_bytes(), &until.0.to_le_bytes(), &[kind], &value.to_le_bytes()])
 }
 
-pub(super) fn change(reader: &mut Reader<'_>) -> Result<SearchUpdate, DecodeError> {
+pub(super) fn change(reader: &mut FrameReader<'_>) -> Result<SearchUpdate, DecodeError> {
     let (rule_set, until) = (RuleSetId(reader.u64()?), tick(reader.u64()?));
     let scope = match (reader.u8()?, reader.u64()?) {
         (FLUSHED_NAME, name) => {
@@ -48,7 +48,7 @@ pub(super) fn put_answer(out: &mut Vec<u8>, answer: &Answer) -> Result<(), Encod
 }
 
 /// The cache checks the messages in the answer before it keeps them.
-pub(super) fn answer(reader: &mut Reader<'_>) -> Result<SearchUpdate, DecodeError> {
+pub(super) fn answer(reader: &mut FrameReader<'_>) -> Result<SearchUpdate, DecodeError> {
     // In the order on the wire.
     let question = CacheQuery {
         rule_set: RuleSetId(reader.u64()?),

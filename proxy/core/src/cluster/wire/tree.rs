@@ -1,6 +1,6 @@
 //! Encodes the messages of a comparison: sums, and leaves with their fingerprints.
 
-use super::reader::{Reader, fields, put_records, short};
+use super::reader::{FrameReader, fields, put_records, short};
 use super::{DecodeError, EncodeError};
 use crate::cluster::message::{Leaf, Sums};
 
@@ -21,7 +21,7 @@ pub(super) fn put_sums(out: &mut Vec<u8>, Sums(sums): &Sums) -> Result<(), Encod
     Ok(())
 }
 
-pub(super) fn sums(reader: &mut Reader<'_>) -> Result<Sums, DecodeError> {
+pub(super) fn sums(reader: &mut FrameReader<'_>) -> Result<Sums, DecodeError> {
     let records = reader.records::<SUM_BYTES>()?;
     if records.len() > MAX_SUMS {
         return Err(DecodeError::Value("number of sums"));
@@ -43,7 +43,7 @@ pub(super) fn put_leaves(out: &mut Vec<u8>, leaves: &[Leaf]) -> Result<(), Encod
     Ok(())
 }
 
-pub(super) fn leaves(reader: &mut Reader<'_>) -> Result<Vec<Leaf>, DecodeError> {
+pub(super) fn leaves(reader: &mut FrameReader<'_>) -> Result<Vec<Leaf>, DecodeError> {
     let count = reader.u16()?;
     let mut leaves = Vec::new();
     for _ in 0..count {

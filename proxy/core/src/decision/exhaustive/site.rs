@@ -12,7 +12,7 @@ use super::directory::{ACCOUNT, Distortion, ModelDirectory, Password};
 use crate::account::AccountId;
 use crate::decision::Accounts;
 use crate::decision::account_lock::AccountLock;
-use crate::decision::ask_owner::Permit;
+use crate::decision::ask_owner::OwnerAnswer;
 use crate::decision::flow::{FirstLookup, Flow};
 use crate::decision::judge::{AccountView, Outlook};
 use crate::decision::login_queue::LoginRate;
@@ -316,7 +316,7 @@ impl ModelSite {
             Step::AwaitIdentical(()) => StepResult::Released(bind.release.take()),
             Step::AskOwner => {
                 bind.has_lease = true;
-                StepResult::OwnerAnswered(Permit::Go)
+                StepResult::OwnerAnswered(OwnerAnswer::Go)
             }
             Step::Lock { lock, after } => {
                 self.wait(after);

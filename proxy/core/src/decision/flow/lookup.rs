@@ -9,7 +9,7 @@ use super::screen::{Screening, first_screening, needs_place};
 use super::{Admission, FirstLookup, Flow, FlowContext, Stage, waiter};
 use crate::account::decide::{self, RetryDecision};
 use crate::decision::accounts::{LastRead, Read};
-use crate::decision::ask_owner::Permit;
+use crate::decision::ask_owner::OwnerAnswer;
 use crate::decision::step::{Driver, FlowError, Output, Protection, RefusalReason, Step};
 use crate::store::{CachedFailure, Credential, Decision, Lease, Release, Source, Verdict};
 use crate::time::Tick;
@@ -219,12 +219,12 @@ impl<D: Driver> FlowContext<'_, D> {
         self.ask_owner().unwrap_or_else(|| self.after_waiting())
     }
 
-    pub(super) fn on_owner_answered(&mut self, permit: Permit) -> Step<D::Ticket> {
-        match permit {
-            Permit::Go => self.refuse_if_failed_meanwhile().unwrap_or_else(|| self.after_waiting()),
-            Permit::Answer(verdict) => self.refuse(verdict, RefusalReason::Coalesced),
-            Permit::Busy => self.fail_after_wait(FlowError::OwnerUnreachable),
-            Permit::TimedOut => self.fail_after_wait(FlowError::TimedOut),
+    pub(super) fn on_owner_answered(&mut self, answer: OwnerAnswer) -> Step<D::Ticket> {
+        match answer {
+            OwnerAnswer::Go => self.refuse_if_failed_meanwhile().unwrap_or_else(|| self.after_waiting()),
+            OwnerAnswer::Answer(verdict) => self.refuse(verdict, RefusalReason::Coalesced),
+            OwnerAnswer::Busy => self.fail_after_wait(FlowError::OwnerUnreachable),
+            OwnerAnswer::TimedOut => self.fail_after_wait(FlowError::TimedOut),
         }
     }
 

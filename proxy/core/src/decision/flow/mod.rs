@@ -210,7 +210,7 @@ impl Flow {
             (Stage::CountingFailedGuess(error), StepResult::Read(read)) => bind.count_and_fail(error, read.as_ref()),
             (Stage::AwaitingIdentical, StepResult::Released(release)) => bind.on_released(release),
             (Stage::Rechecking(remembered), StepResult::Read(read)) => bind.on_rechecked(remembered, read.as_ref()),
-            (Stage::AskingOwner, StepResult::OwnerAnswered(permit)) => bind.on_owner_answered(permit),
+            (Stage::AskingOwner, StepResult::OwnerAnswered(answer)) => bind.on_owner_answered(answer),
             (Stage::Locking(_), StepResult::Locked(result)) => bind.on_locked(result),
             (Stage::Locking(read), StepResult::LockedWithoutWaiting) => bind.on_locked_at_once(read),
             (Stage::TakingSlot, StepResult::Slot(result, rate)) => bind.on_slot_taken(result, rate),

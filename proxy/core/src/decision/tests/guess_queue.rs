@@ -5,7 +5,7 @@ use super::site::Site;
 use crate::account::AccountPolicy;
 use crate::account::Kind::OpenLdap;
 use crate::decision::Found;
-use crate::decision::ask_owner::Permit;
+use crate::decision::ask_owner::OwnerAnswer;
 use crate::decision::step::{FlowError, RefusalReason, Step, StepResult};
 
 pub(super) fn is_waiting(bind: &Bind) -> bool {
@@ -127,11 +127,11 @@ fn guesses_that_only_get_errors_add_up_at_a_counter_of_zero() {
 
 #[test]
 fn a_guess_counts_although_the_owner_of_its_name_cannot_be_asked() {
-    for permit in [Permit::Busy, Permit::TimedOut] {
+    for answer in [OwnerAnswer::Busy, OwnerAnswer::TimedOut] {
         let site = &mut Site::soft(OpenLdap, 5);
         site.bind("foreign", "right");
         let mut guess = Bind::begin(site, "foreign", "guess");
-        guess.tell(site, StepResult::OwnerAnswered(permit));
+        guess.tell(site, StepResult::OwnerAnswered(answer));
         assert!(matches!(guess.prepare(site).step, Step::Fail(_)));
         assert_eq!(counted(site), 1);
     }

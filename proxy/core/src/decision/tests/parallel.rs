@@ -7,7 +7,7 @@ use super::site::Site;
 use crate::account::Kind::{DirectoryServer389, FreeIpa, OpenLdap};
 use crate::account::PasswordChange;
 use crate::decision::Found;
-use crate::decision::ask_owner::Permit;
+use crate::decision::ask_owner::OwnerAnswer;
 use crate::decision::login_queue::LoginRate;
 use crate::decision::step::{FlowError, Protection, RefusalReason, SlotResult, Step, StepResult};
 use crate::store::record::Validity;
@@ -60,13 +60,13 @@ fn a_bind_that_ends_without_an_answer_passes_its_lease_to_the_next() {
 
 #[test]
 fn a_bind_ends_if_the_owner_of_its_name_has_the_verdict_or_cannot_be_reached() {
-    let answered = |permit| {
+    let answered = |answer| {
         let site = &mut plain();
-        Bind::begin(site, "foreign", "old").tell(site, StepResult::OwnerAnswered(permit)).clone()
+        Bind::begin(site, "foreign", "old").tell(site, StepResult::OwnerAnswered(answer)).clone()
     };
-    assert!(is_coalesced(&answered(Permit::Answer(Arc::new(Verdict::invalid_credentials())))));
-    assert!(matches!(answered(Permit::Busy), Step::Fail(FlowError::OwnerUnreachable)));
-    assert!(matches!(answered(Permit::TimedOut), Step::Fail(FlowError::TimedOut)));
+    assert!(is_coalesced(&answered(OwnerAnswer::Answer(Arc::new(Verdict::invalid_credentials())))));
+    assert!(matches!(answered(OwnerAnswer::Busy), Step::Fail(FlowError::OwnerUnreachable)));
+    assert!(matches!(answered(OwnerAnswer::TimedOut), Step::Fail(FlowError::TimedOut)));
 }
 
 #[test]
@@ -87,9 +87,9 @@ fn a_bind_that_has_waited_through_a_change_of_the_key_meets_those_under_the_new_
         site.cache.flush(FlushScope::Name(b"foreign"), site.now);
         change_key(site);
         let mut late = Bind::begin(site, "foreign", "old");
-        late.tell(site, StepResult::OwnerAnswered(Permit::Go));
+        late.tell(site, StepResult::OwnerAnswered(OwnerAnswer::Go));
         let _late = if has_failed { late.send(site) } else { late };
-        let step = early.tell(site, StepResult::OwnerAnswered(Permit::Go));
+        let step = early.tell(site, StepResult::OwnerAnswered(OwnerAnswer::Go));
         assert!(if has_failed { is_coalesced(step) } else { matches!(step, Step::AwaitIdentical(())) }, "{step:?}");
     }
 }

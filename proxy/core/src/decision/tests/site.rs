@@ -11,7 +11,7 @@ use crate::account::{
     PasswordVersion,
 };
 use crate::decision::account_lock::AccountLock;
-use crate::decision::ask_owner::Permit;
+use crate::decision::ask_owner::OwnerAnswer;
 use crate::decision::flow::{FirstLookup, Flow};
 use crate::decision::judge::{AccountView, Forecast, Stop};
 use crate::decision::login_queue::LoginRate;
@@ -220,7 +220,7 @@ impl Site {
 
     fn perform(&mut self, step: Step<()>, flow: &Flow, password: &str, is_sent: bool) -> (String, Option<StepResult>) {
         let (words, happened) = match step {
-            Step::AskOwner => ("owner", Some(StepResult::OwnerAnswered(Permit::Go))),
+            Step::AskOwner => ("owner", Some(StepResult::OwnerAnswered(OwnerAnswer::Go))),
             Step::Lock { lock, after } => {
                 self.wait(after.as_secs_f64());
                 let pause = if after.is_zero() { "" } else { "wait " };

@@ -9,15 +9,15 @@ const RULES: Spraying = Spraying { mode: SprayingMode::Refuse, names: 10, window
 const INTERVAL: Option<Duration> = Some(Duration::from_secs(300));
 const WINTER: PasswordHash = PasswordHash(7);
 
-fn login(number: u32) -> Login<'static> {
+fn bind(number: u32) -> ObservedBind<'static> {
     static LISTENER: LazyLock<Arc<str>> = LazyLock::new(|| "ldap".into());
     let key = NameKey(*blake3::hash(&number.to_le_bytes()).as_bytes().first_chunk().unwrap());
-    Login { name: b"uid=somebody", key, account: None, source: Source::local(), listener: &LISTENER }
+    ObservedBind { name: b"uid=somebody", key, account: None, source: Source::local(), listener: &LISTENER }
 }
 
 fn spray(sprays: &mut Sprays, hash: PasswordHash, names: std::ops::Range<u32>, second: u32) {
     for name in names {
-        sprays.failed(hash, &login(name), tick(second));
+        sprays.failed(hash, &bind(name), tick(second));
     }
 }
 
@@ -36,7 +36,7 @@ fn only_different_accounts_within_the_window_count() {
     spray(&mut sprays, WINTER, 9..13, 600);
     assert!(!is_sprayed(&sprays, 600), "the first five are too old");
     for spelling in 100..200 {
-        sprays.failed(WINTER, &Login { account: Some(AccountId([1; 16])), ..login(spelling) }, tick(600));
+        sprays.failed(WINTER, &ObservedBind { account: Some(AccountId([1; 16])), ..bind(spelling) }, tick(600));
     }
     assert!(!is_sprayed(&sprays, 600), "a hundred names of one account");
     spray(&mut sprays, WINTER, 13..14, 601);
@@ -49,11 +49,11 @@ fn failures_and_refusals_keep_a_password_sprayed_and_hits_do_not() {
     let mut sprays = Sprays::new(RULES, None);
     spray(&mut sprays, WINTER, 0..10, 0);
     spray(&mut sprays, WINTER, 10..11, 599);
-    assert!(sprays.refuse(WINTER, &login(11), tick(1198)));
-    assert!(sprays.accepted(WINTER, &login(12), tick(1797)) && is_sprayed(&sprays, 1797));
-    assert_eq!(sprays.refused_ago(login(11).key.short(), tick(1797)), Some(Duration::from_secs(599)));
-    assert!(!sprays.accepted(WINTER, &login(12), tick(1798)) && !sprays.refuse(WINTER, &login(11), tick(1798)));
-    assert_eq!(sprays.refused_ago(login(11).key.short(), tick(1798)), None);
+    assert!(sprays.refuse(WINTER, &bind(11), tick(1198)));
+    assert!(sprays.accepted(WINTER, &bind(12), tick(1797)) && is_sprayed(&sprays, 1797));
+    assert_eq!(sprays.refused_ago(bind(11).key.short(), tick(1797)), Some(Duration::from_secs(599)));
+    assert!(!sprays.accepted(WINTER, &bind(12), tick(1798)) && !sprays.refuse(WINTER, &bind(11), tick(1798)));
+    assert_eq!(sprays.refused_ago(bind(11).key.short(), tick(1798)), None);
     spray(&mut sprays, WINTER, 0..9, 1798);
     assert!(!is_sprayed(&sprays, 1798), "the count begins anew");
 }
@@ -73,7 +73,7 @@ fn a_hit_is_reported_once_in_an_interval_even_if_the_table_is_full() {
     let mut sprays = Sprays::new(RULES, INTERVAL);
     spray(&mut sprays, WINTER, 0..20, 0);
     for second in 0..=300 {
-        sprays.accepted(WINTER, &login(99), tick(second));
+        sprays.accepted(WINTER, &bind(99), tick(second));
     }
     let events = sprays.take_events().0;
     assert!(matches!(
@@ -81,7 +81,7 @@ fn a_hit_is_reported_once_in_an_interval_even_if_the_table_is_full() {
         [SprayEvent::Sprayed(..), SprayEvent::Hit(Hit { count: 1, .. }), SprayEvent::Hit(Hit { count: 301, .. })]
     ));
     for name in 0..MAX_EVENTS as u32 + 5 {
-        sprays.accepted(WINTER, &login(100 + name), ProcessTick(301_000 + u64::from(name)));
+        sprays.accepted(WINTER, &bind(100 + name), ProcessTick(301_000 + u64::from(name)));
     }
     let (events, lost) = sprays.take_events();
     assert_eq!((sprays.hits().count(), events.len(), lost), (MAX_HITS, MAX_EVENTS, 5));
@@ -107,29 +107,29 @@ mod slow {
     fn a_million_random_passwords_displace_no_sprayed_one_and_the_tables_stay_small() {
         let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(1);
         let (mut sprays, summer) = (Sprays::new(RULES, None), PasswordHash(8));
-        let logins: Vec<_> = (0..3 * REFUSED_NAMES_PER_GENERATION as u32).map(login).collect();
+        let binds: Vec<_> = (0..3 * REFUSED_NAMES_PER_GENERATION as u32).map(bind).collect();
         spray(&mut sprays, WINTER, 0..10, 0);
         spray(&mut sprays, summer, 0..2, 0);
-        let flood = logins.iter().cycle().take(1_000_000);
+        let flood = binds.iter().cycle().take(1_000_000);
         let evicted =
-            flood.filter(|login| sprays.failed(PasswordHash(random.random()), login, tick(1)) == Insertion::Evicted);
+            flood.filter(|bind| sprays.failed(PasswordHash(random.random()), bind, tick(1)) == Insertion::Evicted);
         assert_eq!(evicted.count(), 1_000_001 - SETS * PASSWORDS_PER_SET);
         spray(&mut sprays, summer, 2..10, 2);
-        assert!(sprays.refuse(WINTER, &login(10), tick(2)) && sprays.refuse(summer, &login(10), tick(2)));
+        assert!(sprays.refuse(WINTER, &bind(10), tick(2)) && sprays.refuse(summer, &bind(10), tick(2)));
 
-        for login in &logins {
-            sprays.refuse(WINTER, login, tick(4));
+        for bind in &binds {
+            sprays.refuse(WINTER, bind, tick(4));
         }
-        for login in &logins[..2 * MAX_HITS] {
-            sprays.accepted(WINTER, &Login { name: &[b'x'; 5_000], ..*login }, tick(4));
+        for bind in &binds[..2 * MAX_HITS] {
+            sprays.accepted(WINTER, &ObservedBind { name: &[b'x'; 5_000], ..*bind }, tick(4));
         }
         for (passwords, names) in [(2 * MAX_SPRAYED, 10), (2 * SETS * PASSWORDS_PER_SET, 9)] {
             for hash in random.clone().random_iter().take(passwords).map(|hash: u64| hash ^ names as u64) {
-                logins[..names].iter().for_each(|login| _ = sprays.failed(PasswordHash(hash), login, tick(3)));
+                binds[..names].iter().for_each(|bind| _ = sprays.failed(PasswordHash(hash), bind, tick(3)));
             }
         }
         assert_eq!(sprays.sprayed(tick(4)).count(), MAX_SPRAYED);
-        assert!(sprays.refuse(WINTER, &login(10), tick(4)), "the one that was seen longest ago goes");
+        assert!(sprays.refuse(WINTER, &bind(10), tick(4)), "the one that was seen longest ago goes");
         assert!(allocated(&sprays) < 4 << 20, "{} octets", allocated(&sprays));
     }
 }

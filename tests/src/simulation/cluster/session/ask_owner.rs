@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bindproxy_core::cluster::event::{NodeEvent, Permission};
 use bindproxy_core::cluster::message::AskId;
-use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, LeaseResult, Permit};
+use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, LeaseResult, OwnerAnswer};
 use bindproxy_core::decision::step::StepResult;
 use bindproxy_core::time::ProcessTick;
 
@@ -91,10 +91,10 @@ impl World {
                 self.later(slot, pause.as_micros() as Micros, Input::AskAgain { ask });
                 Ok(())
             }
-            AskOwnerStep::Decided(permit, result) => {
+            AskOwnerStep::Decided(answer, result) => {
                 self.report.unleased += u64::from(result == LeaseResult::Unleased);
-                self.report.waited_elsewhere += u64::from(matches!(permit, Permit::Answer(_)));
-                self.advance(slot, asking.session, StepResult::OwnerAnswered(permit))
+                self.report.waited_elsewhere += u64::from(matches!(answer, OwnerAnswer::Answer(_)));
+                self.advance(slot, asking.session, StepResult::OwnerAnswered(answer))
             }
         }
     }
