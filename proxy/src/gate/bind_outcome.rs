@@ -42,7 +42,7 @@ mod tests {
 
     /// Returns the attempt if it is sent at once.
     fn begin(gate: &Arc<Gate>, is_shadow: bool) -> Option<Attempt> {
-        let credential = gate.cache.credential(LdapVersion::V3, b"uid=alice", b"old");
+        let credential = gate.cache.hasher().credential(LdapVersion::V3, b"uid=alice", b"old");
         let protection = Protection { is_shadow, ..Protection::default() };
         let lookup = gate.present(b"uid=alice", b"old").begin(&credential, Source::local(), protection);
         let crate::gate::Lookup::Open(attempt, step) = lookup else { return None };

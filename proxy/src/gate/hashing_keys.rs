@@ -9,7 +9,7 @@ use super::Gate;
 impl Gate {
     /// Gives the store a new policy, which may have other hashing keys.
     pub fn set_policy(&self, policy: StorePolicy) {
-        let (before, after) = (self.cache.key_ids(), policy.keys.ids());
+        let (before, after) = (self.cache.hasher().key_ids(), policy.keys.ids());
         self.cache.set_policy(policy);
         let is_kept = |key: u64| key == after.0 || Some(key) == after.1;
         if !is_kept(before.0) || before.1.is_some_and(|previous| !is_kept(previous)) {

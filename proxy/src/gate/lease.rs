@@ -30,7 +30,7 @@ impl Gate {
         password: &[u8],
         limit: Duration,
     ) -> Result<Attempt, NoLease> {
-        let credential = self.cache.credential(LdapVersion::V3, name, password);
+        let credential = self.cache.hasher().credential(LdapVersion::V3, name, password);
         let begun = self.present(name, password).begin(&credential, Source::local(), Protection::default());
         let (mut attempt, mut step) = match begun {
             Lookup::Remembered(verdict) | Lookup::Stopped(verdict) => return Err(NoLease::Refused(verdict)),
@@ -61,7 +61,7 @@ mod tests {
     #[test]
     fn thousands_of_clients_that_gave_up_pass_the_lease_on() {
         let gate = &worker().shared.gate;
-        let credential = gate.cache.credential(LdapVersion::V3, b"uid=alice", b"secret");
+        let credential = gate.cache.hasher().credential(LdapVersion::V3, b"uid=alice", b"secret");
         let begin = || gate.present(b"uid=alice", b"secret").begin(&credential, Source::local(), Protection::default());
         let Lookup::Open(first, Step::Send { .. }) = begin() else { panic!("the first one goes") };
         for _ in 0..100_000 {

@@ -26,8 +26,8 @@ impl PasswordChange {
     #[must_use]
     pub fn new(gate: &Arc<Gate>, name: &[u8], new: Option<&[u8]>) -> Self {
         let change = match new {
-            Some(new) => UnknownChange::to(&gate.cache.credential(LdapVersion::V3, name, new)),
-            None => UnknownChange::of(gate.cache.name_key(name)),
+            Some(new) => UnknownChange::to(&gate.cache.hasher().credential(LdapVersion::V3, name, new)),
+            None => UnknownChange::of(gate.cache.hasher().name_key(name)),
         };
         Self { gate: Arc::clone(gate), name: name.into(), change, is_under_way: false }
     }

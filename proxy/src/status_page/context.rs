@@ -69,7 +69,7 @@ impl Page {
     }
 
     pub(super) fn log(&self, name: &str, write: impl FnOnce(LoggedName<'_>)) {
-        let hash = self.entrance.shared.gate.cache().name_key(name.as_bytes()).short();
+        let hash = self.entrance.shared.gate.cache().hasher().name_key(name.as_bytes()).short();
         write(LoggedName::new(name.as_bytes(), hash, self.settings.load().config.logging.redact_names));
     }
 

@@ -109,7 +109,7 @@ impl Entrance {
 
     /// Returns the keys for cookies and forms, which change with the key of the cache.
     pub(super) fn signer(&self) -> Signer {
-        Signer(self.shared.gate.cache().derived_keys(KEY_CONTEXT))
+        Signer(self.shared.gate.cache().hasher().derived_keys(KEY_CONTEXT))
     }
 
     pub(super) fn is_signed_in(&self, headers: &HeaderMap) -> bool {

@@ -59,7 +59,7 @@ impl Member {
     fn refused(&self, name: &str, password: &str, again: u64) {
         let now = self.shared.gate.time().now();
         let cache = self.shared.gate.cache();
-        let credential = cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+        let credential = cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
         let source = Source::from(IpAddr::from([10, 0, 0, 7]));
         let decide = || cache.decide(&credential, source, now, || unreachable!("nobody else asks"));
         let Decision::Lead(lease) = decide() else { panic!("nobody has asked the directory yet") };
@@ -76,7 +76,7 @@ impl Member {
     fn logs_in(&self, name: &str) {
         let now = self.shared.gate.time().now();
         let cache = self.shared.gate.cache();
-        let credential = cache.credential(LdapVersion::V3, name.as_bytes(), b"right");
+        let credential = cache.hasher().credential(LdapVersion::V3, name.as_bytes(), b"right");
         let Decision::Lead(lease) = cache.decide(&credential, Source::local(), now, || unreachable!("nobody asks"))
         else {
             panic!("it was never wrong")
@@ -89,7 +89,7 @@ impl Member {
     }
 
     fn short(&self, name: &str) -> String {
-        ShortHash(self.shared.gate.cache().name_key(name.as_bytes()).short()).to_string()
+        ShortHash(self.shared.gate.cache().hasher().name_key(name.as_bytes()).short()).to_string()
     }
 }
 

@@ -132,7 +132,7 @@ fn hello(shared: &Shared) -> Hello {
 /// Records and publishes a failed bind, as a session does when the directory rejects a password.
 fn record_failure(shared: &Arc<Shared>, number: usize) {
     let name = format!("uid=user{number},dc=example,dc=org");
-    let credential = shared.gate.cache().credential(LdapVersion::V3, name.as_bytes(), b"stale");
+    let credential = shared.gate.cache().hasher().credential(LdapVersion::V3, name.as_bytes(), b"stale");
     let now = shared.gate.time().now();
     let unexpected = || -> Waiter { panic!("nobody else binds") };
     let Decision::Lead(lease) = shared.gate.cache().decide(&credential, Source::local(), now, unexpected) else {

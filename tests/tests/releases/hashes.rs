@@ -108,7 +108,7 @@ pub(crate) fn answers() -> String {
         say(format!("account of {kind:?} with {attributes:?}"), account(kind, attributes));
     }
     say("tree".to_owned(), tree());
-    say("password of an account".to_owned(), cache().password_tags(HOLDER, b"secret").current.0.to_string());
+    say("password of an account".to_owned(), cache().hasher().password_tags(HOLDER, b"secret").current.0.to_string());
     say("server".to_owned(), ServerTag::of("dc1").0.to_string());
     say("source".to_owned(), Source::from(IpAddr::from([192, 0, 2, 7])).tag().0.to_string());
     say("tree of a record".to_owned(), tree_of_record());

@@ -71,7 +71,7 @@ impl Owners {
     /// Returns the attempt as it is sent to other members.
     #[must_use]
     pub fn shared(&self, credential: &Credential) -> Shared {
-        // The cache hashes with the key that all members have ([`crate::store::BindCache::set_hash_with_previous_key`]).
+        // The cache hashes with the key that all members have ([`crate::store::Hasher::set_hash_with_previous_key`]).
         let key = self.keys.previous.filter(|_| self.with_previous_key).unwrap_or(self.keys.current);
         Shared { key, name: credential.name, digest: credential.digest }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::cache::BindCache;
 use super::effect::StoreEffect;
 use super::fact::{Fact, FailureFact, Stamp};
-use super::key::{Credential, NameKey, PasswordTags};
+use super::key::{Credential, NameKey};
 use super::record::{AccountEvent, AccountFact, EventKind, FailedAttempt, Record, RecordKey};
 use super::rules::VerdictClass;
 use super::verdict::Verdict;
@@ -32,17 +32,6 @@ impl<W> BindCache<W> {
         self.records.read().of_name(name).map(|(record_key, _)| record_key)
     }
 
-    /// Hashes a password for a record.
-    #[must_use]
-    pub fn password_tags(&self, record_key: RecordKey, password: &[u8]) -> PasswordTags {
-        match self.policy.load().keys.password_tags(&record_key.octets(), password) {
-            PasswordTags { current, previous: Some(previous) } if self.hashes_with_previous_key() => {
-                PasswordTags { current: previous, previous: Some(current) }
-            }
-            tags => tags,
-        }
-    }
-
     /// Adds an event to a record. Returns the effect for the other members, unless it was known.
     pub fn add_event(&self, record_key: RecordKey, kind: EventKind, at: Tick) -> Option<StoreEffect> {
         let fact = AccountFact { record_key, event: AccountEvent { at, kind } };
@@ -54,7 +43,7 @@ impl<W> BindCache<W> {
     pub(crate) fn link_names(&self, name: NameKey, state: &AccountState, now: Tick) -> Vec<StoreEffect> {
         let record_key = RecordKey::Account(state.account);
         let is_new = |name: &NameKey| self.records.read().of_name(*name).is_none_or(|(known, _)| known != record_key);
-        let names = [name, self.name_key(state.dn.as_bytes())].into_iter().filter(is_new);
+        let names = [name, self.hasher().name_key(state.dn.as_bytes())].into_iter().filter(is_new);
         names.filter_map(|name| self.add_event(record_key, EventKind::Named(name), now)).collect()
     }
 

@@ -1,28 +1,26 @@
 //! The negative cache of failed binds. Callers ask it before they forward a bind, and report the outcome afterwards.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::{Mutex, MutexGuard, RwLock};
-use zeroize::Zeroizing;
 
 use super::effect::StoreEffect;
 use super::explain::{Explanation, NameQuery};
 use super::flight::{Decision, Lease};
 use super::guess_queue::GuessQueues;
+use super::hasher::{CommonHashes, Hasher};
 use super::intern::Interner;
-use super::key::{Credential, Keys, LdapVersion, NameKey, NameKeys};
-use super::name_hash_cache::NameHashCache;
+use super::key::{Credential, NameKey};
 use super::origin::Origin;
+use super::policy::StorePolicy;
 use super::record::Records;
-use super::rules::VerdictRules;
 use super::shard::{SWEEP_SLOTS_PER_LOCK, Shard};
 use super::source::Source;
 use super::suspicion::Suspects;
 use super::trust::TrustByServer;
-use super::ttl::{Servers, Ttls};
 use super::verdict::Verdict;
 use crate::account::{PasswordVersion, decide};
 use crate::time::Tick;
@@ -37,29 +35,6 @@ pub const FLUSH_ATTEMPT_LIFETIME: Duration = Duration::from_secs(600);
 /// Slots per shard for each call of [`BindCache::sweep`], once a second. One call covers a store of 30,000 entries, and a
 /// million take half a minute. No answer depends on sweeps, and an idle store should cost next to nothing.
 pub const SWEEP_SLOTS_PER_SHARD: usize = 512;
-
-/// Settings that can change while the cache runs.
-#[derive(Clone, Debug)]
-pub struct StorePolicy {
-    /// TTL of a password's first failure.
-    pub ttl: Duration,
-    /// Upper limit of the TTL, which doubles with each failure. Purges are remembered for the same time.
-    pub max_ttl: Duration,
-    /// TTL of a failure that may soon be outdated, such as the first one of the last good password.
-    pub first_ttl: Duration,
-    pub servers: Servers,
-    /// How far a purge reaches ahead of this node's clock. It must also cover attempts of peers whose clocks are ahead
-    /// by a network delay.
-    pub max_clock_skew: Duration,
-    pub rules: VerdictRules,
-    pub keys: Keys,
-}
-
-impl StorePolicy {
-    pub(super) fn ttls(&self) -> Ttls {
-        Ttls { ttl: self.ttl, max_ttl: self.max_ttl, first_ttl: self.first_ttl, servers: self.servers }
-    }
-}
 
 /// A failure that is valid until the account changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,8 +81,7 @@ pub struct BindCache<W> {
     pub(super) suspects: Suspects,
     /// This node's [`Origin`], for the stamps of its attempts.
     origin: AtomicU32,
-    with_previous_key: AtomicBool,
-    pub(super) with_ascii_folding: AtomicBool,
+    common_hashes: CommonHashes,
 }
 
 impl<W> BindCache<W> {
@@ -128,9 +102,13 @@ impl<W> BindCache<W> {
             upstreams: TrustByServer::default(),
             suspects: Suspects::default(),
             origin: AtomicU32::new(0),
-            with_previous_key: AtomicBool::new(false),
-            with_ascii_folding: AtomicBool::new(false),
+            common_hashes: CommonHashes::default(),
         }
+    }
+
+    #[inline]
+    pub fn hasher(&self) -> Hasher<'_> {
+        Hasher::new(&self.policy, &self.common_hashes)
     }
 
     /// Sets the tag that distinguishes this node's stamps from those of its peers.
@@ -147,18 +125,6 @@ impl<W> BindCache<W> {
         self.policy.store(Arc::new(policy));
     }
 
-    /// Derives keys for another purpose, see [`Keys::derived`].
-    #[must_use]
-    pub fn derived_keys(&self, context: &'static str) -> Vec<Zeroizing<[u8; 32]>> {
-        self.policy.load().keys.derived(context)
-    }
-
-    /// Returns identifiers of the hashing keys in use, see [`Keys::ids`].
-    #[must_use]
-    pub fn key_ids(&self) -> (u64, Option<u64>) {
-        self.policy.load().keys.ids()
-    }
-
     /// Changes the maximum number of entries. If it is lower, the next sweeps remove the excess. The number of shards
     /// does not change, so a tiny store that has to become huge should be created anew.
     pub fn set_max_entries(&self, max_entries: u32) {
@@ -166,44 +132,6 @@ impl<W> BindCache<W> {
         for shard in &self.shards {
             shard.lock().set_quota(quota);
         }
-    }
-
-    /// Like [`Self::credential`], but reuses the hashes of recently seen names.
-    #[must_use]
-    pub fn credential_with(
-        &self,
-        name_hashes: &mut NameHashCache,
-        version: LdapVersion,
-        name: &[u8],
-        password: &[u8],
-    ) -> Credential {
-        self.with_common_hashes_first(self.policy.load().keys.credential_with(name_hashes, version, name, password))
-    }
-
-    /// Hashes the credential of one attempt with the current keys.
-    #[must_use]
-    pub fn credential(&self, version: LdapVersion, name: &[u8], password: &[u8]) -> Credential {
-        self.with_common_hashes_first(self.policy.load().keys.credential(version, name, password))
-    }
-
-    /// Adds the hashes under the new key to an attempt that began before a rotation of the hashing key. Without them,
-    /// it would not see the failures that were learned since, and its success would not void them. `hash` must hash its
-    /// name and password anew. Returns false if nothing was missing.
-    pub fn rehash(&self, lease: &mut Lease, hash: impl FnOnce() -> Option<Credential>) -> bool {
-        let Some(Credential { name, digest, previous: Some(previous), legacy: [current_legacy, previous_legacy] }) =
-            self.policy.load().keys.has_previous().then(hash).flatten()
-        else {
-            return false;
-        };
-        // Its own hashes stay first, because its waiters are filed under them.
-        let own = &mut lease.credential;
-        let (other, legacy) = match (own.name, own.digest) {
-            hashes if hashes == (name, digest) => (previous, [current_legacy, previous_legacy]),
-            hashes if hashes == previous => ((name, digest), [previous_legacy, current_legacy]),
-            _ => return false,
-        };
-        own.legacy = legacy;
-        own.previous.replace(other) != Some(other)
     }
 
     /// Lets the bind of `lease` wait for an identical attempt under the other hashing key. Returns true if there is
@@ -214,49 +142,6 @@ impl<W> BindCache<W> {
         let Some(flight) = shard.flights.open(&digest) else { return false };
         flight.waiters.push_back((waiter(), lease.source));
         true
-    }
-
-    /// Sets whether new entries are hashed with the previous key. This is necessary while a peer does not have the
-    /// current key, because purges from that peer would not match the entries otherwise.
-    pub fn set_hash_with_previous_key(&self, with_previous_key: bool) {
-        self.with_previous_key.store(with_previous_key, Ordering::Relaxed);
-    }
-
-    pub(super) fn hashes_with_previous_key(&self) -> bool {
-        self.with_previous_key.load(Ordering::Relaxed)
-    }
-
-    #[inline]
-    fn with_common_hashes_first(&self, credential: Credential) -> Credential {
-        if let Credential { previous: None, legacy: [None, _], .. } = credential {
-            return credential;
-        }
-        let Credential { name, digest, previous, legacy } = credential;
-        let ((name, digest), previous, legacy) = self.common_first((name, digest), previous, legacy);
-        Credential { name, digest, previous, legacy }
-    }
-
-    /// Puts first the hashes that every member can compute, because those are the ones that are stored and sent to
-    /// peers. During a key rotation or a rolling update, they are not this member's newest.
-    fn common_first<H>(
-        &self,
-        mut first: H,
-        mut previous: Option<H>,
-        mut legacy: [Option<H>; 2],
-    ) -> (H, Option<H>, [Option<H>; 2]) {
-        if let [Some(first_legacy), previous_legacy] = &mut legacy
-            && self.with_ascii_folding.load(Ordering::Relaxed)
-        {
-            std::mem::swap(&mut first, first_legacy);
-            std::mem::swap(&mut previous, previous_legacy);
-        }
-        if let Some(previous) = &mut previous
-            && self.hashes_with_previous_key()
-        {
-            std::mem::swap(&mut first, previous);
-            legacy.swap(0, 1);
-        }
-        (first, previous, legacy)
     }
 
     /// Decides about one attempt. Calls `waiter` only for [`Decision::Wait`], and while a shard is locked.
@@ -397,20 +282,6 @@ impl<W> BindCache<W> {
         self.shard(name).entries.attempts_within(name, window, &ttls, now)
     }
 
-    /// Returns the key that identifies a name in effects, logs and reports.
-    #[must_use]
-    pub fn name_key(&self, name: &[u8]) -> NameKey {
-        self.name_keys(name).current
-    }
-
-    /// Returns the keys of a name under the current and, during a rotation, the previous hashing key.
-    #[must_use]
-    pub fn name_keys(&self, name: &[u8]) -> NameKeys {
-        let NameKeys { current, previous, legacy } = self.policy.load().keys.name_keys(name);
-        let (current, previous, legacy) = self.common_first(current, previous, legacy);
-        NameKeys { current, previous, legacy }
-    }
-
     /// Frees expired entries. Visits `slots_per_shard` slots of every shard, and locks the shard only for a few at a
     /// time. Call it every second with [`SWEEP_SLOTS_PER_SHARD`].
     pub fn sweep(&self, now: Tick, slots_per_shard: usize) {
@@ -455,7 +326,7 @@ impl<W> BindCache<W> {
     pub fn explain(&self, query: NameQuery<'_>, now: Tick) -> Option<Explanation> {
         match query {
             NameQuery::Name(name) => {
-                let keys: Vec<NameKey> = self.name_keys(name).all().collect();
+                let keys: Vec<NameKey> = self.hasher().name_keys(name).all().collect();
                 self.explain(NameQuery::Keys(&keys), now)
             }
             NameQuery::Keys(keys) => {
@@ -497,18 +368,7 @@ impl<W> std::fmt::Debug for BindCache<W> {
 #[cfg(test)]
 impl<W: Clone> Clone for BindCache<W> {
     fn clone(&self) -> Self {
-        let Self {
-            shards,
-            policy,
-            verdicts,
-            records,
-            guess_queues,
-            upstreams,
-            suspects,
-            origin,
-            with_previous_key,
-            with_ascii_folding,
-        } = self;
+        let Self { shards, policy, verdicts, records, guess_queues, upstreams, suspects, origin, common_hashes } = self;
         Self {
             shards: shards.iter().map(|shard| Mutex::new(shard.lock().clone())).collect(),
             policy: ArcSwap::new(policy.load_full()),
@@ -518,8 +378,7 @@ impl<W: Clone> Clone for BindCache<W> {
             upstreams: upstreams.clone(),
             suspects: suspects.clone(),
             origin: origin.load(Ordering::Relaxed).into(),
-            with_previous_key: with_previous_key.load(Ordering::Relaxed).into(),
-            with_ascii_folding: with_ascii_folding.load(Ordering::Relaxed).into(),
+            common_hashes: common_hashes.clone(),
         }
     }
 }

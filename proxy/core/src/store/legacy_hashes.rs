@@ -4,8 +4,6 @@
 //! `CN=Özlem Kaya` has two hashes, and members and state files may know it under either. Only a bind shows that two hashes
 //! belong together, so each bind copies what concerns its password from one to the other. All rules then look at one hash.
 
-use std::sync::atomic::Ordering;
-
 use super::cache::BindCache;
 use super::effect::StoreEffect;
 use super::fact::{Fact, FailureFact, NameFacts, Success};
@@ -17,12 +15,6 @@ use crate::time::Tick;
 pub(super) type Hashes = (NameKey, Digest);
 
 impl<W> BindCache<W> {
-    /// Sets whether attempts go by the hashes of a7f345f. This is necessary while a member of that release runs, because
-    /// members ask the directory once only if they agree on the hash.
-    pub fn set_hash_with_ascii_folding(&self, with_ascii_folding: bool) {
-        self.with_ascii_folding.store(with_ascii_folding, Ordering::Relaxed);
-    }
-
     /// Makes both foldings of the name say the same about this password. Call it before a decision; settling calls it
     /// again. Returns what the other members must know.
     #[inline]

@@ -18,6 +18,7 @@ pub(crate) mod fact;
 pub(crate) mod fixture;
 mod flight;
 pub(crate) mod guess_queue;
+mod hasher;
 mod intern;
 pub(crate) mod key;
 mod legacy_hashes;
@@ -25,6 +26,7 @@ mod merge;
 mod name_hash_cache;
 mod name_table;
 mod origin;
+mod policy;
 mod provisional_failures;
 mod purge;
 pub mod record;
@@ -45,18 +47,20 @@ mod ttl;
 mod unknown_changes;
 pub mod verdict;
 
-pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS_PER_SHARD, Stats, StorePolicy};
+pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS_PER_SHARD, Stats};
 pub use effect::{Delivery, NotRecorded, PurgeCause, StoreEffect};
 pub use explain::{EntryExplanation, Explanation, NameQuery};
 pub use extra_tries::Withdrawn;
 pub use fact::{Fact, FailureFact, NameFacts, Stamp, Success};
 pub use flight::{Conclusion, Decision, Lease, Release};
+pub use hasher::Hasher;
 pub use key::{
     Credential, Digest, HashKey, Keys, LdapVersion, NameKey, NameKeys, NoShortHash, PasswordDigest, PasswordTag,
     PasswordTags, ShortHash,
 };
 pub use name_hash_cache::NameHashCache;
 pub use origin::Origin;
+pub use policy::StorePolicy;
 pub use provisional_failures::{ProvisionalFailure, ProvisionalFailures};
 pub use purge::{FlushScope, Flushed};
 pub use replicate::{ComparedFacts, Export};

@@ -45,7 +45,7 @@ impl<W> BindCache<W> {
             let (record_key, record) = records.of_name(name)?;
             Some((record_key, record.version_of_last_success()?))
         };
-        for (record_key, version) in self.name_keys(name).all().filter_map(good_under) {
+        for (record_key, version) in self.hasher().name_keys(name).all().filter_map(good_under) {
             effects.extend(self.add_event(record_key, EventKind::ChangedUnseen(version), now));
         }
         effects
@@ -79,7 +79,7 @@ impl<W> BindCache<W> {
     }
 
     fn purge_name(&self, name: &[u8], cause: PurgeCause, now: Tick) -> Flushed {
-        let NameKeys { current, previous, legacy } = self.name_keys(name);
+        let NameKeys { current, previous, legacy } = self.hasher().name_keys(name);
         let mut flushed = self.purge(std::iter::once(current).chain(previous), cause, now);
         // The name's other hashes hold copies of the same failures, so do not count them twice.
         let of_legacy = self.purge(legacy.into_iter().flatten(), cause, now);

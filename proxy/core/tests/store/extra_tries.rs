@@ -35,8 +35,8 @@ impl Site {
     fn log_in(&mut self, person: usize, password: &str, is_accepted: bool) -> bool {
         let (at, name) = ((person + self.seconds / 10) % self.members.len(), format!("cn={person}"));
         let World { cache, now, .. } = &self.members[at];
-        let granted =
-            cache.grant_extra_try(&cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes()), *now);
+        let granted = cache
+            .grant_extra_try(&cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes()), *now);
         self.gossip(at, &granted);
         let Decision::Lead(lease) = self.members[at].decide(&name, password) else { return false };
         self.failures[person] += u32::from(!is_accepted);

@@ -27,7 +27,7 @@ fn copy(from: &World, to: &mut World) {
 }
 
 fn is_last_good(world: &World, name: &str, password: &str) -> bool {
-    let credential = world.cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+    let credential = world.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
     world.cache.sync_legacy_hashes(&credential, world.now);
     world.cache.is_last_good(&credential)
 }
@@ -54,7 +54,7 @@ fn a_purge_at_one_release_voids_failures_at_the_other() {
         |world, name| drop(world.cache.password_changed(name.as_bytes(), world.now)),
         |world, name| assert_eq!(world.fail(name, "former"), AnsweredBy::Upstream),
         |world, name| {
-            let credential = world.cache.credential(LdapVersion::V3, name.as_bytes(), b"next");
+            let credential = world.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), b"next");
             assert_eq!(world.cache.account_changed(&credential, world.now).len(), 1);
             world.cache.sync_legacy_hashes(&credential, world.now);
         },
@@ -85,12 +85,12 @@ fn a_change_under_another_spelling_ends_the_copy_too() {
 #[test]
 fn beside_a7f345f_attempts_go_by_its_hashes() {
     let (old, new) = (of_a7f345f(), with_keys(2, Some(1), true));
-    new.cache.set_hash_with_previous_key(true);
-    new.cache.set_hash_with_ascii_folding(true);
+    new.cache.hasher().set_hash_with_previous_key(true);
+    new.cache.hasher().set_hash_with_ascii_folding(true);
     for name in NAMES {
-        let [there, here] = [&old, &new].map(|it| it.cache.credential(LdapVersion::V3, name.as_bytes(), b"p"));
+        let [there, here] = [&old, &new].map(|it| it.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), b"p"));
         assert_eq!((here.name, here.digest), (there.name, there.digest), "{name}");
-        assert_eq!(new.cache.name_keys(name.as_bytes()), here.name_keys(), "{name}");
+        assert_eq!(new.cache.hasher().name_keys(name.as_bytes()), here.name_keys(), "{name}");
     }
 }
 
@@ -101,7 +101,7 @@ fn a_copy_is_made_once_and_is_no_second_failure() {
     world.fail(name, "stale");
     for password in ["right", "stale"] {
         world.present(name, password, 0, "");
-        let credential = world.cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+        let credential = world.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
         assert_eq!(world.cache.sync_legacy_hashes(&credential, world.now), []);
     }
     assert_eq!(world.cache.explain(NameQuery::Name(name.as_bytes()), world.now).unwrap().entries.len(), 1);

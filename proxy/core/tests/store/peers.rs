@@ -148,7 +148,7 @@ fn a_peers_ttl_is_capped_and_an_expired_one_keeps_only_its_level() {
 
     let mut world = World::new();
     world.now = now;
-    let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     let past = |ago: u64| FailureFact {
         name: credential.name,
         digest: credential.digest,
@@ -237,7 +237,7 @@ fn names_to_gossip(world: &mut World, name: &str, password: &str, code: u32, wor
 #[test]
 fn peers_do_not_hear_of_every_success_of_the_last_good_password() {
     let mut world = World::new();
-    let name = world.cache.name_key(b"cn=a");
+    let name = world.cache.hasher().name_key(b"cn=a");
     assert_eq!(names_to_gossip(&mut world, "cn=a", "p", 0, ""), [name], "the first");
     let first = world.cache.name_facts(&name);
     assert_eq!(names_to_gossip(&mut world, "cn=a", "p", 0, ""), []);
@@ -260,7 +260,7 @@ fn an_unreplicated_success_voids_a_failure_and_is_replicated_then() {
     let mut world = World::new();
     world.succeed("cn=a", "p");
     world.pass(5);
-    let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     let late = FailureFact { name: credential.name, digest: credential.digest, ..peer_failure(1, world.now) };
     world.pass(5);
     world.succeed("cn=a", "p");
@@ -279,7 +279,7 @@ fn an_unreplicated_success_survives_the_success_of_another_password() {
     let mut world = World::new();
     world.succeed("cn=a", "p");
     world.pass(5);
-    let (between, credential) = (world.now, world.cache.credential(LdapVersion::V3, b"cn=a", b"p"));
+    let (between, credential) = (world.now, world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p"));
     world.pass(5);
     world.succeed("cn=a", "p");
     let other = Success { digest: digest(7).password(), at: EventTime::at(between) };
@@ -307,7 +307,7 @@ fn a_third_right_password_within_the_ttl_purges_nothing() {
 #[test]
 fn a_last_good_password_is_known_until_it_fails_or_changes() {
     let mut world = World::new();
-    let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     assert!(!world.cache.has_succeeded_within(&credential, SECOND, world.now));
     world.succeed("cn=a", "p");
     assert!(world.cache.has_succeeded_within(&credential, SECOND, world.now));
@@ -327,7 +327,7 @@ fn a_purge_reaches_ahead_by_what_clocks_may_differ() {
     let mut world = World::new();
     world.cache.set_policy(StorePolicy { max_clock_skew: Duration::from_millis(10), ..policy() });
     world.fail("cn=a", "p");
-    let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     let ahead = |by: u64| FailureFact {
         name: credential.name,
         digest: credential.digest,
@@ -355,7 +355,7 @@ fn a_clock_jump_drops_failures_and_moves_purges_by_its_size() {
     assert_eq!(world.cache.stats().live, 0);
     let known = world.cache.explain(NameQuery::Name(b"cn=b"), world.now).unwrap();
     assert!(known.last_good.is_some());
-    let purged = world.cache.name_facts(&world.cache.name_key(b"cn=c")).unwrap().purged;
+    let purged = world.cache.name_facts(&world.cache.hasher().name_key(b"cn=c")).unwrap().purged;
     assert_eq!(purged, EventTime::at(written_at.after(jump)));
     let other = world.lead("cn=a", "q");
     assert!(other.is_shared(), "nobody joins an attempt from before the leap");
@@ -367,7 +367,7 @@ fn during_a_key_rotation_failures_are_stored_under_one_key_and_name_facts_under_
     use bindproxy_core::store::{HashKey, Keys};
     let key = |byte| HashKey::from_bytes([byte; 32]);
     let mut world = World::new();
-    let old = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    let old = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     world.succeed("cn=a", "p");
     world.cache.set_policy(StorePolicy { keys: Keys::new(&key(2), Some(&key(1)), true), ..policy() });
     world.tick();
@@ -392,12 +392,12 @@ fn during_a_key_rotation_failures_are_stored_under_one_key_and_name_facts_under_
     assert_eq!(gossiped, both);
 
     // As long as a member lacks the new key, the old one is the one for new entries; the new one is accepted.
-    world.cache.set_hash_with_previous_key(true);
-    let shared = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    world.cache.hasher().set_hash_with_previous_key(true);
+    let shared = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     assert_eq!((shared.name, shared.digest, shared.previous), (old.name, old.digest, Some((new.name, new.digest))));
-    assert_eq!(world.cache.name_key(b"cn=a"), old.name);
-    world.cache.set_hash_with_previous_key(false);
-    assert_eq!(world.cache.credential(LdapVersion::V3, b"cn=a", b"p"), new);
+    assert_eq!(world.cache.hasher().name_key(b"cn=a"), old.name);
+    world.cache.hasher().set_hash_with_previous_key(false);
+    assert_eq!(world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p"), new);
 }
 
 #[test]

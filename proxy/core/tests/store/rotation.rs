@@ -96,8 +96,8 @@ fn a_success_that_began_before_the_rotation_counts_under_the_new_key() {
     let mut success = world.lead("cn=a", "p");
     world.cache.set_policy(rotated());
 
-    let anew = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
-    assert_eq!([(); 2].map(|()| world.cache.rehash(&mut success, || Some(anew))), [true, false]);
+    let anew = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
+    assert_eq!([(); 2].map(|()| world.cache.hasher().rehash(&mut success, || Some(anew))), [true, false]);
     let _ = world.answer(success, 0, "");
     assert!(world.cache.is_last_good(&Credential::of(anew.name, anew.digest)));
 }
@@ -141,6 +141,6 @@ fn a_purge_under_the_old_key_is_told_under_the_new_one_once() {
     world.cache.password_changed(b"cn=a", world.now);
     world.cache.set_policy(rotated());
     world.pass(FIRST_TTL);
-    let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     assert_eq!([(); 2].map(|()| world.cache.align_keys(&credential, world.now).len()), [1, 0]);
 }

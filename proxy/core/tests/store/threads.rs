@@ -71,8 +71,9 @@ impl Stage {
 #[test]
 fn identical_attempts_of_many_threads_go_one_at_a_time_and_every_waiter_is_released() {
     let cache = BindCache::new(1000, policy());
-    let credentials =
-        (0..NAMES).map(|name| cache.credential(LdapVersion::V3, format!("cn={name}").as_bytes(), b"p")).collect();
+    let credentials = (0..NAMES)
+        .map(|name| cache.hasher().credential(LdapVersion::V3, format!("cn={name}").as_bytes(), b"p"))
+        .collect();
     let stage = Stage {
         cache,
         credentials,

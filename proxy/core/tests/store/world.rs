@@ -94,7 +94,7 @@ impl World {
     }
 
     pub(crate) fn decide_in(&mut self, version: LdapVersion, name: &str, password: &str, source: Source) -> Decision {
-        let credential = self.cache.credential(version, name.as_bytes(), password.as_bytes());
+        let credential = self.cache.hasher().credential(version, name.as_bytes(), password.as_bytes());
         self.cache.sync_legacy_hashes(&credential, self.now);
         self.cache.align_keys(&credential, self.now);
         let waiter = self.waiters + 1;

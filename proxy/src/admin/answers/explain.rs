@@ -122,7 +122,7 @@ impl Api {
         let hash = short.to_string();
         let mut devices: Vec<Offender> = found.devices.into_iter().filter(|device| device.short_hash == hash).collect();
         // The name of a device may be cut or escaped, and is then another one.
-        let is_whole = |name: &&String| self.shared.gate.cache().name_key(name.as_bytes()).short() == short.0;
+        let is_whole = |name: &&String| self.shared.gate.cache().hasher().name_key(name.as_bytes()).short() == short.0;
         if let Some(name) = devices.iter().map(|device| &device.name).find(is_whole) {
             let subject = match self.subject(&Pasted::new(name)).await {
                 Ok(Subject { mut names, person: person @ Some(_), fit: Fit::Exact, was_searched }) => {
@@ -237,7 +237,7 @@ impl Api {
     /// earlier version read only a few.
     fn sought(&self, names: &[String], id: Option<AccountId>) -> Sought {
         let gate = &self.shared.gate;
-        let keys: Vec<NameKeys> = names.iter().map(|name| gate.cache().name_keys(name.as_bytes())).collect();
+        let keys: Vec<NameKeys> = names.iter().map(|name| gate.cache().hasher().name_keys(name.as_bytes())).collect();
         let record = id.map(|id| gate.cache().record(RecordKey::Account(id))).unwrap_or_default();
         let aliases = gate.names_of(id.as_slice()).into_iter().map(|(_, key)| key).chain(record.names());
         let mut known = HashSet::new();

@@ -121,13 +121,13 @@ impl Api {
         let own = offenders_view(&self.shared, merge_offenders::MAX_PAIRS);
         let query = Query::Offenders { limit: merge_offenders::MAX_PAIRS, wanted: None };
         let Answers { views, missing } = self.ask_all(&query, own).await;
-        let key_of = |name: &[u8]| self.shared.gate.cache().name_key(name);
+        let key_of = |name: &[u8]| self.shared.gate.cache().hasher().name_key(name);
         merge_offenders::merged(&views, missing, key_of, &self.settings.load().applications, limit)
     }
 
     /// Adds the people behind the devices, and the names of their sources.
     async fn describe(&self, devices: &mut [Offender]) {
-        let key_of = |name: &[u8]| self.shared.gate.cache().name_key(name);
+        let key_of = |name: &[u8]| self.shared.gate.cache().hasher().name_key(name);
         self.owners.fill_in(devices, &self.directory_lookup(), key_of, self.shared.clock.now()).await;
         let settings = self.settings.load_full();
         for device in devices {

@@ -54,7 +54,7 @@ impl Api {
         let own = view(&self.shared, &wanted);
         let Answers { views, missing } =
             self.ask_all(&Query::Offenders { limit: MAX_PAIRS, wanted: Some(wanted) }, own).await;
-        let key_of = |name: &[u8]| self.shared.gate.cache().name_key(name);
+        let key_of = |name: &[u8]| self.shared.gate.cache().hasher().name_key(name);
         let applications = &self.settings.load().applications;
         let devices = merge_offenders::merged(&views, Vec::new(), key_of, applications, usize::MAX).offenders;
         Found { devices, record: record(&views, missing), views: views.into_iter().map(|(_, view)| view).collect() }

@@ -77,7 +77,7 @@ impl Api {
 
     /// Returns the cached owner of a failed bind name or, if there is none, a placeholder made from the name.
     pub(super) fn owner_of_failed(&self, name: &str) -> Person {
-        let remembered = self.owners.remembered(&self.shared.gate.cache().name_key(name.as_bytes()));
+        let remembered = self.owners.remembered(&self.shared.gate.cache().hasher().name_key(name.as_bytes()));
         remembered.unwrap_or_else(|| unknown_person(name))
     }
 }

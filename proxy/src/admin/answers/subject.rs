@@ -183,7 +183,10 @@ impl Api {
 
     fn distinct_by_name_key(&self, names: impl IntoIterator<Item = String>) -> Vec<String> {
         let mut keys = HashSet::new();
-        names.into_iter().filter(|name| keys.insert(self.shared.gate.cache().name_key(name.as_bytes()))).collect()
+        names
+            .into_iter()
+            .filter(|name| keys.insert(self.shared.gate.cache().hasher().name_key(name.as_bytes())))
+            .collect()
     }
 }
 

@@ -94,7 +94,7 @@ impl<'a> BindExchange<'a> {
         self.write_refusal(verdict).await;
         self.session.discard_record();
         let (worker, name) = (&self.session.worker, self.request.name());
-        let key = worker.shared.gate.cache().name_key(name);
+        let key = worker.shared.gate.cache().hasher().name_key(name);
         self.report().suppressed(key, name, failed, decision, worker.now());
     }
 

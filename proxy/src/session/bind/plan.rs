@@ -80,8 +80,12 @@ impl BindPlan {
 
     fn look_up(session: &Session, presented: &Presented<'_>) -> Self {
         let (shared, Request { version, name, password: _, secret }) = (&session.worker.shared, presented.request);
-        let credential =
-            shared.gate.cache().credential_with(&mut session.worker.name_hashes.borrow_mut(), version, name, secret);
+        let credential = shared.gate.cache().hasher().credential_with(
+            &mut session.worker.name_hashes.borrow_mut(),
+            version,
+            name,
+            secret,
+        );
         let protection = session.worker.with_settings(|settings| Protection {
             reread_after: settings.check_accounts_after,
             soft_lockout: settings.config.soft_lockout.clone(),

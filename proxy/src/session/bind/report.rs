@@ -156,7 +156,7 @@ impl<'a> BindReport<'a> {
     /// The name is redacted unless the configuration says otherwise.
     fn logged_name(self, name: &[u8]) -> LoggedName<'_> {
         let worker = &self.session.worker;
-        let key = worker.shared.gate.cache().name_key(name);
+        let key = worker.shared.gate.cache().hasher().name_key(name);
         LoggedName::new(name, key.short(), worker.with_settings(|it| it.config.logging.redact_names))
     }
 }

@@ -308,7 +308,7 @@ impl World {
 
     pub(super) fn credential(&self, member: usize, name: Name, password: u32) -> Credential {
         let (name, password) = (Self::spelling(name), Self::text_of(password));
-        self.members[member].cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes())
+        self.members[member].cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes())
     }
 
     pub(super) fn is_parted(&self) -> bool {

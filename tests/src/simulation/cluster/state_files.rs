@@ -124,7 +124,7 @@ impl World {
         }
         let by = if process.restart.has_met_others { Role::Member } else { Role::Single };
         let saved = process.cache.save(by, || (self.tick(slot), self.host_time(slot)));
-        let has_new_key = process.cache.key_ids().1.is_some();
+        let has_new_key = process.cache.hasher().key_ids().1.is_some();
         let key = [if has_new_key { 2 } else { 1 }; 32];
         self.files[slot] = Some(File { saved, key, run: process.run, written: self.now });
     }

@@ -518,7 +518,8 @@ impl World {
         };
         let group = sees(one);
         // During a key rotation, members may hash a name with different keys, and so pick different owners for it.
-        let hashes = |slot: usize| self.processes[slot].as_ref().map(|process| process.cache.name_key(b"probe"));
+        let hashes =
+            |slot: usize| self.processes[slot].as_ref().map(|process| process.cache.hasher().name_key(b"probe"));
         let by = hashes(one);
         let stays =
             |slot: usize| hashes(slot) == by && self.processes[slot].as_ref().is_some_and(|process| !process.leaving);

@@ -214,7 +214,7 @@ impl Network {
     }
 
     fn credential(&self, name: &str, password: &str) -> Credential {
-        self.pods[0].cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes())
+        self.pods[0].cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes())
     }
 
     fn lead(&self, at: usize, credential: &Credential) -> Lease {

@@ -28,7 +28,7 @@ use crate::time::Tick;
 
 const NAMES: [&str; 2] = ["uid=alice", "alice@example"];
 pub(super) static NAME_KEYS: LazyLock<[NameKey; 2]> =
-    LazyLock::new(|| NAMES.map(|name| BindCache::<()>::new(0, fixture::policy()).name_key(name.as_bytes())));
+    LazyLock::new(|| NAMES.map(|name| BindCache::<()>::new(0, fixture::policy()).hasher().name_key(name.as_bytes())));
 /// The time that each step takes, so that no two have the same tick.
 const STEP: Duration = Duration::from_millis(2);
 
@@ -187,7 +187,8 @@ impl ModelSite {
 
     /// Returns what `explain` at this member says about a password from this source.
     pub(super) fn forecast_for(&self, member: usize, password: Password, source: u8) -> Outlook {
-        let password = self.members[member].cache.password_tags(RecordKey::Account(ACCOUNT), &password.to_be_bytes());
+        let password =
+            self.members[member].cache.hasher().password_tags(RecordKey::Account(ACCOUNT), &password.to_be_bytes());
         self.explain(member, |account| account.outlook(password.current, source_of(source).tag()))
     }
 
@@ -256,7 +257,7 @@ impl ModelSite {
         let number = self.next_number;
         let (presented, mut out) = (self.present(login, number), Output::default());
         let Request { name, secret, .. } = presented.request();
-        let credential = presented.cache().credential(LdapVersion::V3, name, secret);
+        let credential = presented.cache().hasher().credential(LdapVersion::V3, name, secret);
         let source = source_of(login.source);
         match Flow::begin(&presented, &credential, source, self.protection.clone(), &mut out) {
             FirstLookup::Remembered(_) => self.refused.push(RefusedLogin { login, reason: None }),

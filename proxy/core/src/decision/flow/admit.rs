@@ -283,7 +283,8 @@ impl<D: Driver> FlowContext<'_, D> {
 
     pub(super) fn select_record(&mut self, record_key: RecordKey) -> PasswordTags {
         let known = self.flow.admission.record_key.filter(|(known, _)| *known == record_key);
-        let password = known.map_or_else(|| self.cache.password_tags(record_key, self.secret()), |(_, tags)| tags);
+        let password =
+            known.map_or_else(|| self.cache.hasher().password_tags(record_key, self.secret()), |(_, tags)| tags);
         self.flow.admission.record_key = Some((record_key, password));
         password
     }

@@ -118,7 +118,7 @@ impl<D: Driver> FlowContext<'_, D> {
         is_needed.then(|| TargetRecord {
             record_key,
             record,
-            password: self.cache.password_tags(record_key, self.secret()),
+            password: self.cache.hasher().password_tags(record_key, self.secret()),
         })
     }
 

@@ -133,7 +133,7 @@ impl<D: Driver> FlowContext<'_, D> {
     /// Looks up a bind that the limit on guessing has kept waiting. The hashing key may have been rotated meanwhile.
     pub(super) fn look_up_again(&mut self) -> Step<D::Ticket> {
         let request = self.driver.request();
-        self.flow.credential = self.cache.credential(request.version, request.name, request.secret);
+        self.flow.credential = self.cache.hasher().credential(request.version, request.name, request.secret);
         let Flow { credential, source, protection, .. } = &*self.flow;
         let lookup = look_up(self.driver, credential, *source, protection, self.now, self.out);
         self.on_looked_up(lookup)
@@ -262,7 +262,7 @@ fn last_read<D: Driver>(driver: &D, credential: &Credential) -> Option<LastRead>
     if last.holds_stale_back
         && let Some((record_key, record)) = cache.record_of(credential)
     {
-        let password = cache.password_tags(record_key, driver.request().secret);
+        let password = cache.hasher().password_tags(record_key, driver.request().secret);
         last.holds_stale_back = record.good_password(password).is_none();
     }
     Some(last)

@@ -350,7 +350,9 @@ impl<D: Driver> FlowContext<'_, D> {
         let (cache, request, Some(lease)) = (self.cache, self.driver.request(), &mut self.flow.lease) else {
             return false;
         };
-        let has_changed = cache.rehash(lease, || Some(cache.credential(request.version, request.name, request.secret)));
+        let hasher = cache.hasher();
+        let has_changed =
+            hasher.rehash(lease, || Some(hasher.credential(request.version, request.name, request.secret)));
         self.flow.credential = *lease.credential();
         has_changed
     }

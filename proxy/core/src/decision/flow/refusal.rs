@@ -78,7 +78,7 @@ impl<D: Driver> FlowContext<'_, D> {
         let selected = self.flow.admission.record_key.map(|(record_key, _)| record_key);
         let record_key = selected.or_else(|| Some(self.cache.record_of(&self.flow.credential)?.0))?;
         let record = self.cache.record(record_key);
-        let password = self.cache.password_tags(record_key, self.secret());
+        let password = self.cache.hasher().password_tags(record_key, self.secret());
         let held = record.held(password)?;
         let Some((at, failed)) = record.failure(password) else { return Some(true) };
         Some(at < held.at && failed.presented.version != held.presented.version)
@@ -112,7 +112,7 @@ pub(super) fn mark_stale_if_from_device<W>(
     threshold: u32,
 ) -> Option<StoreEffect> {
     let (record_key, record) = cache.record_of(credential)?;
-    let password = cache.password_tags(record_key, secret);
+    let password = cache.hasher().password_tags(record_key, secret);
     let (at, failed) = record.failure(password)?;
     if failed.presented.is_stale || tries(&record, password, cache.hits(credential)) < threshold {
         return None;

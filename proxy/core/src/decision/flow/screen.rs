@@ -71,7 +71,7 @@ pub(super) fn needs_place<D: Driver>(driver: &D, credential: &Credential, accoun
     if driver.cache().is_last_good(credential) || !can_be_stopped(driver, credential) {
         return false;
     }
-    is_new_guess(record, driver.cache().password_tags(RecordKey::Account(account), driver.request().secret))
+    is_new_guess(record, driver.cache().hasher().password_tags(RecordKey::Account(account), driver.request().secret))
 }
 
 fn is_new_guess(record: &Record, password: PasswordTags) -> bool {

@@ -17,7 +17,7 @@ impl Bind {
     pub(super) fn begin(site: &mut Site, name: &'static str, password: &'static str) -> Self {
         site.wait(0.01);
         let (credential, mut out) =
-            (site.cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes()), Output::default());
+            (site.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes()), Output::default());
         let begun =
             Flow::begin(&(&*site, name, password), &credential, Source::local(), site.protection.clone(), &mut out);
         let FirstLookup::Open(flow, step) = begun else { panic!("it is remembered") };

@@ -197,7 +197,7 @@ impl Site {
     pub(super) fn bind(&mut self, name: &str, password: &str) -> String {
         self.wait(0.01);
         self.last = LastBind::default();
-        let credential = self.cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+        let credential = self.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
         let (out, source) = (&mut Output::default(), Source::from(IpAddr::from([10, 0, 0, self.source])));
         let begun = Flow::begin(&(&*self, name, password), &credential, source, self.protection.clone(), out);
         let (mut flow, mut step) = match begun {

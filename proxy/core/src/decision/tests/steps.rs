@@ -289,8 +289,8 @@ fn neither_a_rename_nor_a_third_password_passes_for_a_flush() {
         let mut site = after_login(Site::soft(OpenLdap, 5));
         site.cache.set_policy(StorePolicy { ttl: Duration::from_secs(60), ..fixture::policy() });
         story(&mut site);
-        assert!(site.cache.purged_at(&site.cache.name_key(b"a")).is_some());
-        assert!(!site.cache.has_unused_flush(&site.cache.name_key(b"a"), site.now));
+        assert!(site.cache.purged_at(&site.cache.hasher().name_key(b"a")).is_some());
+        assert!(!site.cache.has_unused_flush(&site.cache.hasher().name_key(b"a"), site.now));
     }
 }
 
@@ -374,7 +374,7 @@ fn a_bind_without_an_answer_is_no_failure() {
 fn the_names_that_were_read_lead_to_their_account() {
     let site = after_login(Site::reading(OpenLdap, 5));
     let (account, other) = (site.state.account, AccountId([9; 16]));
-    assert_eq!(site.accounts.names_of(&[account]), [(account, site.cache.name_key(b"a"))]);
+    assert_eq!(site.accounts.names_of(&[account]), [(account, site.cache.hasher().name_key(b"a"))]);
     assert!(site.accounts.names_of(&[other]).is_empty());
 }
 

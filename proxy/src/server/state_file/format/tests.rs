@@ -159,7 +159,7 @@ fn the_files_of_all_releases_keep_the_passwords_of_names_in_each_script() {
         for user in ["Olga", "Özlem", "Иван Петров", "Ann  Lee"] {
             let login = |password: &str| {
                 let name = format!("uid={user},ou=people,dc=example,dc=org");
-                let login = cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+                let login = cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
                 cache.sync_legacy_hashes(&login, now);
                 login
             };
@@ -168,7 +168,7 @@ fn the_files_of_all_releases_keep_the_passwords_of_names_in_each_script() {
             let record = cache.record_of(&login("right"));
             assert_eq!(record.is_some(), has_records, "{user}");
             if let Some((holder, record)) = record {
-                let tags = |password: &str| cache.password_tags(holder, password.as_bytes());
+                let tags = |password: &str| cache.hasher().password_tags(holder, password.as_bytes());
                 assert!(
                     record.good_password(tags("right")).is_some() && record.failure(tags("stale")).is_some(),
                     "{user}"

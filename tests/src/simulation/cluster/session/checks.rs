@@ -70,7 +70,7 @@ impl World {
         // A bind that waited through a key rotation is filed under the old key, so new binds do not find it and cannot
         // wait for it.
         let is_by_this_key =
-            session.flow.credential().name == process.cache.name_key(spelling(pair.0, true).as_bytes());
+            session.flow.credential().name == process.cache.hasher().name_key(spelling(pair.0, true).as_bytes());
         let attempt = Attempt {
             pair,
             run: process.run,

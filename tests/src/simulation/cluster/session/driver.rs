@@ -38,7 +38,7 @@ pub(super) struct Presented<'a> {
 impl Presented<'_> {
     pub(super) fn begin(&self, out: &mut Output<Waiter>) -> FirstLookup<()> {
         let request = self.request();
-        let credential = self.cache().credential(request.version, request.name, request.secret);
+        let credential = self.cache().hasher().credential(request.version, request.name, request.secret);
         Flow::begin(self, &credential, Source::local(), Protection::default(), out)
     }
 }
@@ -98,6 +98,6 @@ impl Process {
 
     pub(super) fn is_last_good(&self, pair: Pair) -> bool {
         let Bind { version, name, password } = Bind::new(pair);
-        self.cache.is_last_good(&self.cache.credential(version, name.as_bytes(), password.as_bytes()))
+        self.cache.is_last_good(&self.cache.hasher().credential(version, name.as_bytes(), password.as_bytes()))
     }
 }
