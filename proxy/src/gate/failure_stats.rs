@@ -107,7 +107,7 @@ impl Gate {
 
     /// Returns false if the name's failures since this time may not have added up at the directory.
     fn would_have_counted(&self, name: &NameKey, since: Tick) -> bool {
-        let Some(account) = self.accounts.id(name) else { return self.cache.has_logged_in(name) };
+        let Some(account) = self.accounts.id(name) else { return self.cache.shards().has_logged_in(name) };
         let record = self.cache.record(RecordKey::Account(account));
         // Active Directory does not count a recent former password, however often a phone sends it.
         let is_spared = record.failures().next_back().is_some_and(|(_, failed)| failed.spent == 0);

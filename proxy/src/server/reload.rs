@@ -232,7 +232,7 @@ impl Reloader {
             self.shared.searches.flush_all();
         }
         self.shared.gate.set_policy(policy);
-        self.shared.gate.cache().set_max_entries(loaded.config.cache.max_entries);
+        self.shared.gate.cache().shards().set_max_entries(loaded.config.cache.max_entries);
         if let (Some(cluster), Some(config), Some(tls)) =
             (self.shared.gate.cluster(), &loaded.config.cluster, &loaded.material.cluster)
         {

@@ -47,33 +47,21 @@ impl<W> BindCache<W> {
         names.filter_map(|name| self.add_event(record_key, EventKind::Named(name), now)).collect()
     }
 
-    /// Returns the time of the last flush of a name, or of a write to its entry through a member.
-    #[must_use]
-    pub(crate) fn flushed_at(&self, name: &NameKey) -> Option<Tick> {
-        self.shard(name).names.replicated_facts(name)?.flushed_at()
-    }
-
     /// Returns the last flush of this account or name, or write to it through a member. The failures before it make no
     /// password wrong, also those that reach this member later. They go on counting.
     #[must_use]
     pub fn record_purged_at(&self, record_key: RecordKey, record: &Record) -> Option<Tick> {
         let of_names = match record_key {
-            RecordKey::Account(_) => record.names().filter_map(|name| self.flushed_at(&name)).max(),
-            RecordKey::Name(name) => self.flushed_at(&name),
+            RecordKey::Account(_) => record.names().filter_map(|name| self.shards.flushed_at(&name)).max(),
+            RecordKey::Name(name) => self.shards.flushed_at(&name),
         };
         of_names.max(record.failures_forgotten_at())
-    }
-
-    /// Like [`Self::flushed_at`], but also counts a purge that stands in for facts which a merge had no room for.
-    #[must_use]
-    pub(crate) fn purged_at(&self, name: &NameKey) -> Option<Tick> {
-        self.shard(name).names.purged_at(name)
     }
 
     /// Ends the failures of a name, because one of their passwords may be right by now. They keep their levels, so a
     /// password that fails again gets the next longer TTL and does not start over.
     pub(crate) fn end_failures(&self, name: &NameKey, now: Tick) -> StoreEffect {
-        self.shard(name).end_failures(name, now, &self.policy.load().ttls())
+        self.shards.lock(name).end_failures(name, now, &self.policy.load().ttls())
     }
 
     /// Remembers a failure of the account under one more of its names, so that the next refusal needs no read.
@@ -87,7 +75,7 @@ impl<W> BindCache<W> {
     ) -> Vec<StoreEffect> {
         // The copy must be later than the name's own entry for the same attempt, and than a purge of this name alone.
         // Otherwise the merge would drop it as outdated.
-        let stamp = Stamp::new(at.max(self.purged_at(&name).unwrap_or(at)).next(), self.origin());
+        let stamp = Stamp::new(at.max(self.shards.purged_at(&name).unwrap_or(at)).next(), self.origin());
         let (expires, level, verdict) = (failed.until, failed.level, Arc::clone(verdict));
         self.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level, password_version, verdict }), now)
             .effects
@@ -97,7 +85,7 @@ impl<W> BindCache<W> {
     /// one that may be shown to any name.
     #[must_use]
     pub(crate) fn usual_refusal(&self, name: &NameKey) -> Option<Arc<Verdict>> {
-        let latest = self.shard(name).entries.latest_answer(name);
+        let latest = self.shards.lock(name).entries.latest_answer(name);
         latest.or_else(|| self.verdicts.lock().find(|verdict| self.classify(verdict) == VerdictClass::WrongPassword))
     }
 

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use parking_lot::{Mutex, MutexGuard, RwLock};
+use parking_lot::{Mutex, RwLock};
 
 use super::effect::StoreEffect;
 use super::explain::{Explanation, NameQuery};
@@ -17,18 +17,13 @@ use super::key::{Credential, NameKey};
 use super::origin::Origin;
 use super::policy::StorePolicy;
 use super::record::Records;
-use super::shard::{SWEEP_SLOTS_PER_LOCK, Shard};
+use super::shards::{Shards, Stats};
 use super::source::Source;
 use super::suspicion::Suspects;
 use super::trust::TrustByServer;
 use super::verdict::Verdict;
 use crate::account::{PasswordVersion, decide};
 use crate::time::Tick;
-
-/// Number of shards in a large store. A small store has fewer, so that its names spread evenly.
-const MAX_SHARDS: usize = 64;
-/// Minimum number of entries per shard.
-const MIN_ENTRIES_PER_SHARD: usize = 64;
 
 /// For how long after a flush the extra attempt that it grants can be used.
 pub const FLUSH_ATTEMPT_LIFETIME: Duration = Duration::from_secs(600);
@@ -45,34 +40,9 @@ pub struct CachedFailure {
     pub has_expired: bool,
 }
 
-/// Fill level of the store, and counters since its creation.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Stats {
-    /// Entries that answer binds, as of the last sweep.
-    pub live: usize,
-    /// Expired entries, which only keep count of their failures.
-    pub dormant: usize,
-    /// Maximum of `live + dormant`.
-    pub capacity: usize,
-    /// Names with facts other than failures. Also limited by `capacity`.
-    pub names: usize,
-    /// Attempts that identical binds can wait for.
-    pub in_flight: usize,
-    /// Binds that wait for an attempt.
-    pub waiting: usize,
-    /// Different answers that the entries share.
-    pub verdicts: usize,
-    /// Entries removed to make room.
-    pub evicted: u64,
-    /// Entries that reached the end of their TTL.
-    pub expired: u64,
-    /// Leases that were never settled. Each of them is a bug in the caller.
-    pub leases_lost: u64,
-}
-
 /// The failed-bind cache. `W` is the caller's handle for a waiting client.
 pub struct BindCache<W> {
-    pub(super) shards: Box<[Mutex<Shard<W>>]>,
+    pub(super) shards: Shards<W>,
     pub(super) policy: ArcSwap<StorePolicy>,
     pub(super) verdicts: Mutex<Interner>,
     pub(super) records: RwLock<Records>,
@@ -89,16 +59,14 @@ impl<W> BindCache<W> {
     /// still wait for each other.
     #[must_use]
     pub fn new(max_entries: u32, policy: StorePolicy) -> Self {
-        let wanted = (max_entries as usize / MIN_ENTRIES_PER_SHARD).clamp(1, MAX_SHARDS);
-        // A power of two, so that bits of the name's hash select the shard.
-        let count = 1 << wanted.ilog2();
-        let quota = max_entries as usize / count;
+        let shards = Shards::new(max_entries);
+        let guess_queues = GuessQueues::new(shards.count());
         Self {
-            shards: (0..count).map(|_| Mutex::new(Shard::new(quota))).collect(),
+            shards,
             policy: ArcSwap::from_pointee(policy),
             verdicts: Mutex::new(Interner::default()),
             records: RwLock::default(),
-            guess_queues: GuessQueues::new(count),
+            guess_queues,
             upstreams: TrustByServer::default(),
             suspects: Suspects::default(),
             origin: AtomicU32::new(0),
@@ -109,6 +77,11 @@ impl<W> BindCache<W> {
     #[inline]
     pub fn hasher(&self) -> Hasher<'_> {
         Hasher::new(&self.policy, &self.common_hashes)
+    }
+
+    #[inline]
+    pub fn shards(&self) -> &Shards<W> {
+        &self.shards
     }
 
     /// Sets the tag that distinguishes this node's stamps from those of its peers.
@@ -125,20 +98,11 @@ impl<W> BindCache<W> {
         self.policy.store(Arc::new(policy));
     }
 
-    /// Changes the maximum number of entries. If it is lower, the next sweeps remove the excess. The number of shards
-    /// does not change, so a tiny store that has to become huge should be created anew.
-    pub fn set_max_entries(&self, max_entries: u32) {
-        let quota = (max_entries as usize / self.shards.len()).max(usize::from(max_entries > 0));
-        for shard in &self.shards {
-            shard.lock().set_quota(quota);
-        }
-    }
-
     /// Lets the bind of `lease` wait for an identical attempt under the other hashing key. Returns true if there is
     /// one; the caller must then give the lease back.
     pub fn join_under_other_key(&self, lease: &Lease, waiter: impl FnOnce() -> W) -> bool {
         let Some((name, digest)) = lease.credential.previous.filter(|_| lease.is_shared()) else { return false };
-        let mut shard = self.shard(&name);
+        let mut shard = self.shards.lock(&name);
         let Some(flight) = shard.flights.open(&digest) else { return false };
         flight.waiters.push_back((waiter(), lease.source));
         true
@@ -167,11 +131,11 @@ impl<W> BindCache<W> {
         if let Some((name, digest)) = &credential.previous {
             // The two shards are locked one after the other. If an attempt under the previous key ends at the very
             // moment of a rotation, an identical one may therefore be sent once more.
-            if let Some(decision) = self.shard(name).join(name, digest, &mut holds, source, now, &mut waiter) {
+            if let Some(decision) = self.shards.lock(name).join(name, digest, &mut holds, source, now, &mut waiter) {
                 return decision;
             }
         }
-        let mut shard = self.shard(&credential.name);
+        let mut shard = self.shards.lock(&credential.name);
         let decision = shard.join(&credential.name, &credential.digest, holds, source, now, &mut waiter);
         decision.unwrap_or_else(|| Decision::Lead(shard.flights.lead(*credential, source, now)))
     }
@@ -186,9 +150,10 @@ impl<W> BindCache<W> {
         now: Tick,
     ) -> (bool, Lease) {
         let Credential { name, digest, previous, legacy: _ } = *credential;
-        let with_previous_key = |(name, digest)| self.shard(&name).entries.answer(&name, &digest, &mut holds, now);
+        let with_previous_key =
+            |(name, digest)| self.shards.lock(&name).entries.answer(&name, &digest, &mut holds, now);
         let answer = previous.and_then(with_previous_key);
-        let answer = answer.or_else(|| self.shard(&name).entries.answer(&name, &digest, holds, now));
+        let answer = answer.or_else(|| self.shards.lock(&name).entries.answer(&name, &digest, holds, now));
         (answer.is_some(), Lease { credential: *credential, source, sent_at: now, flight: None, is_one_time: false })
     }
 
@@ -198,7 +163,7 @@ impl<W> BindCache<W> {
         let ttls = self.policy.load().ttls();
         let fact = credential
             .hashes()
-            .find_map(|(name, digest)| self.shard(&name).entries.fact(&name, &digest, ttls.max_ttl, now))?;
+            .find_map(|(name, digest)| self.shards.lock(&name).entries.fact(&name, &digest, ttls.max_ttl, now))?;
         let sent = fact.stamp.at();
         Some(CachedFailure {
             verdict: fact.verdict,
@@ -211,17 +176,11 @@ impl<W> BindCache<W> {
         })
     }
 
-    /// Returns how often this member has refused the password from the cache.
-    #[must_use]
-    pub(crate) fn hits(&self, credential: &Credential) -> u32 {
-        credential.hashes().map(|(name, digest)| self.shard(&name).entries.hits(&name, &digest)).max().unwrap_or(0)
-    }
-
     /// Notes that this password is refused once more. With `renew_ttl`, its TTL begins anew.
     pub(crate) fn confirm(&self, credential: &Credential, renew_ttl: bool, now: Tick) {
         let ttl = if renew_ttl { self.policy.load().ttl } else { Duration::ZERO };
         for (name, digest) in credential.hashes() {
-            self.shard(&name).entries.confirm(&name, &digest, now.after(ttl), now);
+            self.shards.lock(&name).entries.confirm(&name, &digest, now.after(ttl), now);
         }
     }
 
@@ -230,24 +189,8 @@ impl<W> BindCache<W> {
         let ttls = self.policy.load().ttls();
         credential
             .hashes()
-            .filter_map(|(name, digest)| self.shard(&name).account_changed(&name, &digest, &ttls, now))
+            .filter_map(|(name, digest)| self.shards.lock(&name).account_changed(&name, &digest, &ttls, now))
             .collect()
-    }
-
-    /// Returns whether this is the password with which the name last logged in.
-    #[must_use]
-    pub fn is_last_good(&self, credential: &Credential) -> bool {
-        let Credential { name, digest, previous, legacy: _ } = *credential;
-        let is = |(name, digest)| self.shard(&name).names.is_last_good(&name, &digest);
-        is((name, digest)) || previous.is_some_and(is)
-    }
-
-    /// Returns whether this is one of the last two passwords that were right for the name, even if it no longer is.
-    #[must_use]
-    pub fn was_right(&self, credential: &Credential) -> bool {
-        let Credential { name, digest, previous, legacy: _ } = *credential;
-        let was = |(name, digest)| self.shard(&name).names.was_right(&name, &digest);
-        was((name, digest)) || previous.is_some_and(was)
     }
 
     /// Returns true if this password was right, has failed once, and may now be tried again.
@@ -256,22 +199,16 @@ impl<W> BindCache<W> {
         let max_ttl = self.policy.load().max_ttl;
         let stored = credential
             .hashes()
-            .find_map(|(name, digest)| self.shard(&name).entries.stored(&name, &digest, max_ttl, now));
-        stored.is_some_and(|stored| stored.level == 0 && !stored.live) && self.was_right(credential)
+            .find_map(|(name, digest)| self.shards.lock(&name).entries.stored(&name, &digest, max_ttl, now));
+        stored.is_some_and(|stored| stored.level == 0 && !stored.live) && self.shards.was_right(credential)
     }
 
     /// Returns true if the name was flushed lately, and no password has failed since. The next password then passes
     /// even if it is sprayed.
     #[must_use]
     pub fn has_unused_flush(&self, name: &NameKey, now: Tick) -> bool {
-        let since = self.flushed_at(name).map(|flushed| now.since(flushed));
+        let since = self.shards.flushed_at(name).map(|flushed| now.since(flushed));
         since.is_some_and(|since| since < FLUSH_ATTEMPT_LIFETIME && self.attempts_within(name, Some(since), now) == 0)
-    }
-
-    /// Returns true if the store knows of any password that has been right for this name.
-    #[must_use]
-    pub fn has_logged_in(&self, name: &NameKey) -> bool {
-        self.shard(name).names.had_good_password(name)
     }
 
     /// Returns how many failures of this name the members sent to a directory within `window`, as far as they are
@@ -279,7 +216,7 @@ impl<W> BindCache<W> {
     #[must_use]
     pub fn attempts_within(&self, name: &NameKey, window: Option<Duration>, now: Tick) -> u32 {
         let ttls = self.policy.load().ttls();
-        self.shard(name).entries.attempts_within(name, window, &ttls, now)
+        self.shards.lock(name).entries.attempts_within(name, window, &ttls, now)
     }
 
     /// Frees expired entries. Visits `slots_per_shard` slots of every shard, and locks the shard only for a few at a
@@ -287,14 +224,7 @@ impl<W> BindCache<W> {
     pub fn sweep(&self, now: Tick, slots_per_shard: usize) {
         let max_ttl = self.policy.load().max_ttl;
         self.records.write().sweep(slots_per_shard, now);
-        for shard in &self.shards {
-            let mut left = slots_per_shard;
-            while left > 0 {
-                let batch = left.min(SWEEP_SLOTS_PER_LOCK);
-                shard.lock().sweep(batch, max_ttl, now);
-                left -= batch;
-            }
-        }
+        self.shards.sweep(slots_per_shard, max_ttl, now);
     }
 
     /// Returns how often something was removed to make room, in the records of accounts too.
@@ -305,20 +235,8 @@ impl<W> BindCache<W> {
 
     #[must_use]
     pub fn stats(&self) -> Stats {
-        let mut stats = Stats { verdicts: self.verdicts.lock().len(), ..Stats::default() };
-        for shard in &self.shards {
-            let shard = shard.lock();
-            stats.live += shard.entries.live();
-            stats.dormant += shard.entries.len() - shard.entries.live();
-            stats.capacity += shard.entries.quota();
-            stats.names += shard.names.len();
-            stats.in_flight += shard.flights.len();
-            stats.waiting += shard.flights.waiting();
-            stats.evicted += shard.entries.evicted();
-            stats.expired += shard.entries.expired();
-            stats.leases_lost += shard.flights.lost();
-        }
-        stats
+        let verdicts = self.verdicts.lock().len();
+        Stats { verdicts, ..self.shards.stats() }
     }
 
     /// Returns what is known about a name, or `None` if there is nothing.
@@ -330,32 +248,13 @@ impl<W> BindCache<W> {
                 self.explain(NameQuery::Keys(&keys), now)
             }
             NameQuery::Keys(keys) => {
-                keys.iter().filter_map(|key| self.explain_key(*key, now)).reduce(Explanation::merged)
+                keys.iter().filter_map(|key| self.shards.explain_key(*key, now)).reduce(Explanation::merged)
             }
             NameQuery::Short(short) => {
-                let name = self.shards[self.shard_of(short)].lock().entries.find_short(short)?;
-                self.explain_key(name, now)
+                let name = self.shards.find_short(short)?;
+                self.shards.explain_key(name, now)
             }
         }
-    }
-
-    fn explain_key(&self, name: NameKey, now: Tick) -> Option<Explanation> {
-        let shard = self.shard(&name);
-        let explanation = Explanation {
-            name,
-            entries: shard.entries.explain(&name, now),
-            last_good: shard.names.last_good_at(&name).map(|at| now.since(at)),
-            in_flight: shard.flights.in_flight(&name),
-        };
-        (!explanation.is_empty()).then_some(explanation)
-    }
-
-    pub(super) fn shard(&self, name: &NameKey) -> MutexGuard<'_, Shard<W>> {
-        self.shards[self.shard_of(name.short())].lock()
-    }
-
-    pub(super) fn shard_of(&self, short: u32) -> usize {
-        short as usize & (self.shards.len() - 1)
     }
 }
 
@@ -370,7 +269,7 @@ impl<W: Clone> Clone for BindCache<W> {
     fn clone(&self) -> Self {
         let Self { shards, policy, verdicts, records, guess_queues, upstreams, suspects, origin, common_hashes } = self;
         Self {
-            shards: shards.iter().map(|shard| Mutex::new(shard.lock().clone())).collect(),
+            shards: shards.clone(),
             policy: ArcSwap::new(policy.load_full()),
             verdicts: Mutex::new(verdicts.lock().clone()),
             records: RwLock::new(records.read().clone()),

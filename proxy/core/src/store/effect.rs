@@ -110,7 +110,7 @@ impl StoreEffect {
         }
     }
 
-    /// Returns the name whose [`super::BindCache::name_facts`] must be sent to peers because of this effect.
+    /// Returns the name whose [`super::Shards::name_facts`] must be sent to peers because of this effect.
     #[must_use]
     pub fn name_to_replicate(&self) -> Option<NameKey> {
         match self {

@@ -67,10 +67,13 @@ impl<W> BindCache<W> {
         let ttls = self.policy.load().ttls();
         for failure in self.all_failures(now) {
             let holds = now < failure.expires || failure.password_version.is_some();
-            let good_until = self.good_until(&failure.name, &failure.digest);
+            let good_until = self.shards.good_until(&failure.name, &failure.digest);
             // Another member may have been quicker, and a phone has failed again since.
             let is_of_outage = failure.stamp.at() <= at && suspicion.covers(&failure, good_until, &ttls, now);
-            if holds && is_of_outage && !self.shard(&failure.name).names.is_superseded(&failure.name, &failure.digest) {
+            if holds
+                && is_of_outage
+                && !self.shards.lock(&failure.name).names.is_superseded(&failure.name, &failure.digest)
+            {
                 withdrawn.failures += 1;
                 withdrawn.effects.extend(self.end_early(failure, now));
             }
@@ -105,7 +108,7 @@ impl<W> BindCache<W> {
         if is_explained || now >= failure.expires {
             return None;
         }
-        let first_failure = self.good_until(&failure.name, &failure.digest)?;
+        let first_failure = self.shards.good_until(&failure.name, &failure.digest)?;
         let waits: Duration = (0..failure.level).map(|level| ttls.of_level(level)).sum();
         (failure.stamp.at().since(first_failure) >= waits).then_some(first_failure)
     }
@@ -141,7 +144,7 @@ impl<W> BindCache<W> {
                 }
             }
             Fact::Failure(failure)
-                if failure.level > 0 && self.good_until(&failure.name, &failure.digest).is_some() =>
+                if failure.level > 0 && self.shards.good_until(&failure.name, &failure.digest).is_some() =>
             {
                 let is_withdrawn = failure.expires < failure.stamp.at().after(ttls.of_level(failure.level));
                 let tried_at = match failure.level {
@@ -159,12 +162,8 @@ impl<W> BindCache<W> {
     /// Returns the suspected failure of a password that was the last to be right for its name. No other password can
     /// show an outage: if Alice has tried her new one too early, its success says nothing about the server.
     fn good_suspect(&self, suspicion: &Suspicion, name: &NameKey, digest: &Digest, now: Tick) -> Option<FailureFact> {
-        let (ttls, good_until) = (self.policy.load().ttls(), self.good_until(name, digest)?);
+        let (ttls, good_until) = (self.policy.load().ttls(), self.shards.good_until(name, digest)?);
         self.failure(name, digest, now).filter(|failure| suspicion.covers(failure, Some(good_until), &ttls, now))
-    }
-
-    fn good_until(&self, name: &NameKey, digest: &Digest) -> Option<Tick> {
-        self.shard(name).names.good_until(name, digest)
     }
 
     /// Ends a failure as if its TTL were over, also in the record of its account.

@@ -42,7 +42,7 @@ impl<W> BindCache<W> {
     }
 
     pub(super) fn copy_name_facts(&self, from: Hashes, to: Hashes, now: Tick) -> Option<StoreEffect> {
-        let facts = self.shard(&from.0).names.replicated_facts(&from.0)?;
+        let facts = self.shards.lock(&from.0).names.replicated_facts(&from.0)?;
         let copy = translated(&facts, from.1.password(), to);
         if copy == NameFacts::nothing(to.0) {
             return None;
@@ -58,8 +58,9 @@ impl<W> BindCache<W> {
     /// Returns when the attempt began whose failure counts under `to`, although the facts under `from` void it.
     pub(super) fn failure_voided_only_by(&self, from: Hashes, to: Hashes, now: Tick) -> Option<Tick> {
         let sent = self.failure(&to.0, &to.1, now)?.stamp.at();
-        let counts =
-            |(name, digest): Hashes| self.shard(&name).names.status_of(&name, &digest, sent) == FailureStatus::Valid;
+        let counts = |(name, digest): Hashes| {
+            self.shards.lock(&name).names.status_of(&name, &digest, sent) == FailureStatus::Valid
+        };
         (!counts(from) && counts(to)).then_some(sent)
     }
 

@@ -2,7 +2,8 @@
 //! an identical attempt (single-flight), or to forward it.
 //!
 //! Start with [`BindCache`]: [`BindCache::decide`] runs before a bind is forwarded, [`BindCache::settle`] when its
-//! outcome is known. [`rules`] says what a directory's answer means.
+//! outcome is known. [`rules`] says what a directory's answer means. The cache's [`Hasher`] turns names and passwords
+//! into hashes, and its [`Shards`] answer plain lookups, such as whether a password is a name's last good one.
 //!
 //! The cache goes by the name in the bind. What is known about an account under all of its names is in [`record`].
 
@@ -36,6 +37,7 @@ pub(crate) mod rules;
 mod saved;
 mod settle;
 mod shard;
+mod shards;
 mod slab;
 mod source;
 mod spelling;
@@ -47,7 +49,7 @@ mod ttl;
 mod unknown_changes;
 pub mod verdict;
 
-pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS_PER_SHARD, Stats};
+pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS_PER_SHARD};
 pub use effect::{Delivery, NotRecorded, PurgeCause, StoreEffect};
 pub use explain::{EntryExplanation, Explanation, NameQuery};
 pub use extra_tries::Withdrawn;
@@ -67,6 +69,7 @@ pub use replicate::{ComparedFacts, Export};
 pub use rules::{VerdictClass, VerdictRules};
 pub use saved::{Restorable, Role, Saved};
 pub use settle::{Outcome, Settled};
+pub use shards::{Shards, Stats};
 pub use source::{ApplicationId, Source};
 pub use tree::Tree;
 pub use ttl::{EventTime, Servers};

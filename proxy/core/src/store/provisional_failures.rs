@@ -110,7 +110,7 @@ impl<W> BindCache<W> {
         let max_ttl = self.policy.load().max_ttl;
         let mut effects = Vec::new();
         for ProvisionalFailure { name, digest, stamp, level: _, in_record } in failures.0 {
-            let stored = self.shard(&name).entries.fact(&name, &digest, max_ttl, now);
+            let stored = self.shards.lock(&name).entries.fact(&name, &digest, max_ttl, now);
             // Another server may have refused the password since.
             let Some(stored) = stored.filter(|stored| stored.stamp == stamp) else { continue };
             effects.extend(self.withdraw(stored, now));

@@ -56,13 +56,13 @@ impl<W> BindCache<W> {
         match scope {
             FlushScope::Name(name) => self.purge_name(name, PurgeCause::Flush, now),
             FlushScope::Short(short) => {
-                let found = self.shards[self.shard_of(short)].lock().entries.find_short(short);
+                let found = self.shards.find_short(short);
                 self.purge(found, PurgeCause::Flush, now)
             }
             FlushScope::All => {
                 let policy = self.policy.load();
                 let until = EventTime::at(now.after(policy.max_clock_skew));
-                let removed = self.shards.iter().map(|shard| shard.lock().purge_all(until)).sum();
+                let removed = self.shards.purge_all(until);
                 let ttl = policy.max_ttl;
                 let effect = StoreEffect::Purged { name: None, except: None, cause: PurgeCause::Flush, removed, ttl };
                 Flushed { removed, effects: vec![effect] }
@@ -117,7 +117,7 @@ impl<W> BindCache<W> {
         }
         drop(records);
         for name in names {
-            let removed = self.shard(&name).purge(&name, cause == PurgeCause::PasswordChanged, until);
+            let removed = self.shards.lock(&name).purge(&name, cause == PurgeCause::PasswordChanged, until);
             flushed.removed += removed;
             flushed.effects.push(StoreEffect::Purged {
                 name: Some(name),

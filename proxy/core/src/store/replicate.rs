@@ -10,20 +10,16 @@ use super::effect::{PurgeCause, StoreEffect};
 use super::entries::Entry;
 use super::fact::{Fact, FailureFact, NameFacts};
 use super::flight::{Conclusion, Lease};
-use super::key::{Credential, Digest, NameKey};
+use super::key::{Digest, NameKey};
 use super::record::AccountFact;
 use super::settle::Settled;
 use super::shard::Merged;
 use super::tree::{self, Selection, Tree};
 use super::ttl::EventTime;
-use super::verdict::Verdict;
 use crate::time::Tick;
 
 /// Slots read while a shard is locked once; this takes about ten microseconds.
 const SLOTS_PER_LOCK: u32 = 512;
-/// Time for which a successful password counts as valid without asking the owner of the name.
-const RECENT_SUCCESS: Duration = Duration::from_secs(1);
-
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Export {
     /// Failures (including dormant ones) and facts about names.
@@ -69,17 +65,17 @@ impl<W> BindCache<W> {
                 // This node cannot store the answer. That is not the peer's fault, so ignore the fact.
                 let Ok(verdict) = self.verdicts.lock().intern(&fact.verdict, None) else { return Merged::default() };
                 let fact = FailureFact { verdict, ..*fact };
-                self.shard(&fact.name).merge_failure(&fact, &ttls, now)
+                self.shards.lock(&fact.name).merge_failure(&fact, &ttls, now)
             }
-            Fact::Name(facts) => self.shard(&facts.name).merge_name(facts, &ttls),
+            Fact::Name(facts) => self.shards.lock(&facts.name).merge_name(facts, &ttls),
             Fact::Account(fact) => Merged { changed: self.records.write().add(fact, now), ..Merged::default() },
             Fact::FlushedAll(until) => {
-                let known = self.flushed_all();
+                let known = self.shards.flushed_all();
                 if known >= *until {
                     let newer = (known > *until).then_some(Fact::FlushedAll(known));
                     return Merged { newer, ..Merged::default() };
                 }
-                let removed = self.shards.iter().map(|shard| shard.lock().purge_all(*until)).sum();
+                let removed = self.shards.purge_all(*until);
                 let (cause, ttl) = (PurgeCause::Flush, ttls.max_ttl);
                 let effects = vec![StoreEffect::Purged { name: None, except: None, cause, removed, ttl }];
                 Merged { changed: true, effects, newer: None }
@@ -97,82 +93,23 @@ impl<W> BindCache<W> {
             }
             StoreEffect::Recorded(fact) => Some(Fact::Account(fact)),
             StoreEffect::Derived(ref fact) => Some(Fact::clone(fact)),
-            StoreEffect::Purged { name: None, .. } => Some(Fact::FlushedAll(self.flushed_all())),
-            ref other => other.name_to_replicate().and_then(|name| self.name_facts(&name)).map(Fact::Name),
+            StoreEffect::Purged { name: None, .. } => Some(Fact::FlushedAll(self.shards.flushed_all())),
+            ref other => other.name_to_replicate().and_then(|name| self.shards.name_facts(&name)).map(Fact::Name),
         }
-    }
-
-    /// Returns all facts about a name except its failures, for peers.
-    #[must_use]
-    pub fn name_facts(&self, name: &NameKey) -> Option<NameFacts> {
-        self.shard(name).names.facts_to_replicate(name)
-    }
-
-    /// Returns the purges of the last `time` that void attempts of this name.
-    #[must_use]
-    pub(crate) fn recent_purges(&self, name: &NameKey, time: Duration, now: Tick) -> Vec<Fact> {
-        let shard = self.shard(name);
-        let of_name =
-            shard.names.replicated_facts(name).filter(|facts| facts.purged.max(facts.others_purged).within(time, now));
-        let of_all = Some(shard.names.flushed_all()).filter(|flushed| flushed.within(time, now));
-        of_name.map(Fact::Name).into_iter().chain(of_all.map(Fact::FlushedAll)).collect()
-    }
-
-    /// Returns the time up to which attempts with this name and password are void.
-    #[must_use]
-    pub(crate) fn last_purge(&self, name: &NameKey, digest: &Digest) -> EventTime {
-        let shard = self.shard(name);
-        let of_name = shard.names.replicated_facts(name).map(|facts| facts.last_purge(digest));
-        of_name.unwrap_or(EventTime::NEVER).max(shard.names.flushed_all())
     }
 
     /// Returns a failed bind for peers, or `None` if it is too old to count.
     #[must_use]
     pub fn failure(&self, name: &NameKey, digest: &Digest, now: Tick) -> Option<FailureFact> {
         let max_ttl = self.policy.load().max_ttl;
-        self.shard(name).entries.fact(name, digest, max_ttl, now)
-    }
-
-    /// Returns the time of the last flush of everything.
-    #[must_use]
-    pub fn flushed_all(&self) -> EventTime {
-        self.shards.first().map_or(EventTime::NEVER, |shard| shard.lock().names.flushed_all())
+        self.shards.lock(name).entries.fact(name, digest, max_ttl, now)
     }
 
     /// Releases the binds that wait for an attempt made by a peer. The peer sends the facts from it separately, to
     /// [`Self::merge`].
     pub fn conclude(&self, lease: Lease, conclusion: Conclusion, now: Tick) -> Settled<W> {
-        let released = self.release_waiters(&lease, &conclusion, now);
+        let released = self.shards.release_waiters(&lease, &conclusion, now);
         Settled { class: None, conclusion, released, effects: Vec::new() }
-    }
-
-    /// Returns the stored answer for an attempt that had to wait for a peer: its failure may have arrived meanwhile.
-    #[must_use]
-    pub fn stored_verdict(&self, credential: &Credential, now: Tick) -> Option<Arc<Verdict>> {
-        let Credential { name, digest, previous, legacy: _ } = *credential;
-        let stored_under = |(name, digest)| self.shard(&name).entries.peek(&name, &digest, now);
-        stored_under((name, digest)).or_else(|| previous.and_then(stored_under))
-    }
-
-    /// Returns whether the credential is the last good one of its name, and succeeded again at this node within the last
-    /// second.
-    ///
-    /// Such a bind does not ask the owner of the name. Otherwise an account that logs in all the time would wait for
-    /// itself. An older success, or one that all nodes were told of, is not enough: the password may have changed since,
-    /// and every node would try it once.
-    #[must_use]
-    pub fn has_just_succeeded_again(&self, credential: &Credential, now: Tick) -> bool {
-        let Credential { name, digest, previous, legacy: _ } = *credential;
-        let was = |(name, digest)| self.shard(&name).names.was_right_again_within(&name, &digest, RECENT_SUCCESS, now);
-        was((name, digest)) || previous.is_some_and(was)
-    }
-
-    /// Returns whether the credential is the last good one of its name and succeeded less than `time` ago.
-    #[must_use]
-    pub fn has_succeeded_within(&self, credential: &Credential, time: Duration, now: Tick) -> bool {
-        let Credential { name, digest, previous, legacy: _ } = *credential;
-        let was = |(name, digest)| self.shard(&name).names.was_right_within(&name, &digest, time, now);
-        was((name, digest)) || previous.is_some_and(was)
     }
 
     /// Returns up to `limit` facts (at least one, if any are left), starting at `cursor`. The first cursor is 0.
@@ -182,16 +119,16 @@ impl<W> BindCache<W> {
     pub fn export(&self, cursor: u64, limit: usize, now: Tick) -> Export {
         let max_ttl = self.policy.load().max_ttl;
         let mut facts = Vec::with_capacity(limit.min(1 << 16));
-        let flushed = self.flushed_all();
+        let flushed = self.shards.flushed_all();
         if cursor == 0 && flushed != EventTime::NEVER {
             facts.push(Fact::FlushedAll(flushed));
         }
         let mut place = ExportCursor::of_cursor(cursor);
-        while let Some(shard) = self.shards.get(place.shard) {
+        while place.shard < self.shards.count() {
             if facts.len() >= limit && place.cursor() > cursor {
                 return Export { facts, next: Some(place.cursor()) };
             }
-            let shard = shard.lock();
+            let shard = self.shards.lock_at(place.shard);
             let room =
                 u32::try_from(limit.saturating_sub(facts.len())).unwrap_or(SLOTS_PER_LOCK).clamp(1, SLOTS_PER_LOCK);
             let end = place.slot.saturating_add(room);
@@ -223,7 +160,7 @@ impl<W> BindCache<W> {
     pub fn tree(&self, compared: impl Into<ComparedFacts>, now: Tick) -> Tree {
         let (mut tree, compared) = (Tree::new(), compared.into());
         self.each_selected(compared, now, |leaf, fingerprint, _| tree.add(leaf, fingerprint));
-        if let Some(flushed) = self.flushed_until(compared.cut) {
+        if let Some(flushed) = self.shards.flushed_until(compared.cut) {
             tree.add(tree::FLUSH_LEAF, tree::of_flush(flushed));
         }
         tree
@@ -236,7 +173,8 @@ impl<W> BindCache<W> {
         let mut wanted = vec![false; 1 << 16];
         leaves.iter().for_each(|&leaf| wanted[usize::from(leaf)] = true);
         let mut found = Vec::new();
-        if let Some(flushed) = self.flushed_until(compared.cut).filter(|_| wanted[usize::from(tree::FLUSH_LEAF)]) {
+        if let Some(flushed) = self.shards.flushed_until(compared.cut).filter(|_| wanted[usize::from(tree::FLUSH_LEAF)])
+        {
             found.push((tree::FLUSH_LEAF, tree::of_flush(flushed), Fact::FlushedAll(flushed)));
         }
         self.each_selected(compared, now, |leaf, fingerprint, held| {
@@ -260,11 +198,7 @@ impl<W> BindCache<W> {
     /// of that pause. If it counted as made now, last week's `flush --all` would empty the cache of every member.
     pub fn after_clock_jump(&self, jump: Duration, now: Tick) -> usize {
         self.records.write().after_clock_jump();
-        self.shards.iter().map(|shard| shard.lock().after_clock_jump(jump, now)).sum()
-    }
-
-    fn flushed_until(&self, cut: Tick) -> Option<EventTime> {
-        Some(self.flushed_all()).filter(|flushed| flushed.tick().is_some_and(|tick| tick <= cut))
+        self.shards.after_clock_jump(jump, now)
     }
 
     fn each_selected(
@@ -284,8 +218,8 @@ impl<W> BindCache<W> {
             }
         }
         let mut place = ExportCursor::of_cursor(0);
-        while let Some(shard) = self.shards.get(place.shard) {
-            let shard = shard.lock();
+        while place.shard < self.shards.count() {
+            let shard = self.shards.lock_at(place.shard);
             let end = place.slot.saturating_add(SLOTS_PER_LOCK);
             let slots = if place.names { shard.names.slots() } else { shard.entries.slab.slots() };
             for slot in place.slot..end.min(slots) {

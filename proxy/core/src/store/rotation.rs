@@ -33,8 +33,8 @@ impl<W> BindCache<W> {
     /// Copies a flush or a password change even if this member has no failure that it voids. The owner of the name may have
     /// one, and is sent the recent purges with each question.
     fn copy_purge(&self, (from, _): Hashes, (to, _): Hashes, now: Tick) -> Option<StoreEffect> {
-        let flushed_at = self.shard(&from).names.replicated_facts(&from)?.flushed_at()?;
-        if Some(flushed_at) <= self.purged_at(&to) {
+        let flushed_at = self.shards.lock(&from).names.replicated_facts(&from)?.flushed_at()?;
+        if Some(flushed_at) <= self.shards.purged_at(&to) {
             return None;
         }
         let purged = EventTime::at(flushed_at);

@@ -143,7 +143,7 @@ impl<W> BindCache<W> {
                 let event = AccountEvent { at, kind: EventKind::FailuresForgotten };
                 facts.push(Fact::Account(AccountFact { record_key: account, event }));
             }
-            if let Some(at) = self.flushed_at(&name)
+            if let Some(at) = self.shards.flushed_at(&name)
                 && self.record(account).failures_forgotten_at() < Some(at)
             {
                 let latest = flushed.entry(account).or_default();

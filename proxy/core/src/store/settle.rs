@@ -71,17 +71,8 @@ impl<W> BindCache<W> {
         };
         effects.extend(self.sync_legacy_hashes(&lease.credential, now));
         let conclusion = Conclusion::of(class, verdict);
-        let released = self.release_waiters(&lease, &conclusion, now);
+        let released = self.shards.release_waiters(&lease, &conclusion, now);
         Settled { class: Some(class), conclusion, released, effects }
-    }
-
-    /// Releases the binds that wait for an attempt.
-    pub(super) fn release_waiters(&self, lease: &Lease, conclusion: &Conclusion, now: Tick) -> Vec<(W, Release)> {
-        match conclusion {
-            Conclusion::Verdict(verdict) => self.shard(&lease.name()).release(lease, verdict),
-            Conclusion::Success => self.shard(&lease.name()).release_to_bind(lease, now),
-            Conclusion::Fault => self.fault(lease, now),
-        }
     }
 
     fn learn_right(
@@ -100,13 +91,13 @@ impl<W> BindCache<W> {
         // A password change that passed through before a key rotation has purged the name under the old key only. The
         // success of an attempt from before that change must not make the former password the last good one under the
         // new key, so look for the purge under both.
-        let is_purged = |(name, digest)| self.shard(&name).names.is_closed(&name, &digest, lease.sent_at);
+        let is_purged = |(name, digest)| self.shards.lock(&name).names.is_closed(&name, &digest, lease.sent_at);
         let is_outdated = previous.is_some_and(|previous| is_purged(previous) || is_purged((name, digest)));
         let record = |name, digest| {
             if is_outdated {
                 return RecordedSuccess { removed: false, replicate: false };
             }
-            self.shard(&name).record_success(&name, &digest, lease.sent_at, ttls, now)
+            self.shards.lock(&name).record_success(&name, &digest, lease.sent_at, ttls, now)
         };
         if self.suspects.is_active() {
             for (name, digest) in lease.credential.hashes() {
@@ -150,16 +141,16 @@ impl<W> BindCache<W> {
         };
         let wrong = NewFailure { verdict, short, is_distrusted, password_version, stamp, ttls };
         let inherited = previous.map_or_else(FromPreviousKey::default, |(name, digest)| {
-            self.shard(&name).take_from_previous_key(&name, &digest, lease.sent_at, &wrong, now)
+            self.shards.lock(&name).take_from_previous_key(&name, &digest, lease.sent_at, &wrong, now)
         });
         let interned = self.verdicts.lock().intern(verdict, Some(name));
         let mut effects = match &interned {
             Err(reason) => vec![StoreEffect::NotRecorded { name, reason: *reason }],
-            Ok(verdict) => self.shard(&name).learn(lease, &NewFailure { verdict, ..wrong }, inherited, now),
+            Ok(verdict) => self.shards.lock(&name).learn(lease, &NewFailure { verdict, ..wrong }, inherited, now),
         };
         if let Some((name, digest)) = previous {
             if effects.iter().any(|effect| matches!(effect, StoreEffect::Purged { .. })) {
-                effects.push(self.shard(&name).purge_others(&name, &digest, lease.sent_at, ttls));
+                effects.push(self.shards.lock(&name).purge_others(&name, &digest, lease.sent_at, ttls));
             } else if inherited.last_good {
                 effects.push(StoreEffect::LastGoodEnded { name });
             }
@@ -208,17 +199,6 @@ impl<W> BindCache<W> {
         }
         if is_distrusted && let Some(expires) = expires {
             self.suspects.note_failure(was_good, expires, ttls, now);
-        }
-    }
-
-    /// Releases waiting binds after a fault. Their answer may have arrived meanwhile, under either hashing key.
-    pub(super) fn fault(&self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
-        let previous = lease.credential.previous;
-        let known = previous.and_then(|(name, digest)| self.shard(&name).entries.peek(&name, &digest, now));
-        let mut shard = self.shard(&lease.credential.name);
-        match known {
-            Some(verdict) => shard.release(lease, &verdict),
-            None => shard.fault(lease, now),
         }
     }
 }

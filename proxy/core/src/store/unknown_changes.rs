@@ -40,7 +40,7 @@ impl UnknownChange {
 
     /// Ends the failures that may be of the new password, if they are at least `age` old.
     fn withdraw<W>(&self, cache: &BindCache<W>, age: Duration, now: Tick) -> Vec<StoreEffect> {
-        let mut failures = cache.shard(&self.name).entries.live_facts(&self.name, now);
+        let mut failures = cache.shards.lock(&self.name).entries.live_facts(&self.name, now);
         failures.retain(|failure| now.since(failure.stamp.at()) >= age && self.may_set(cache, failure));
         failures.into_iter().filter_map(|failure| cache.withdraw(failure, now)).collect()
     }
@@ -52,7 +52,7 @@ impl UnknownChange {
     fn may_set<W>(&self, cache: &BindCache<W>, failure: &FailureFact) -> bool {
         match self.password {
             Some(password) => failure.digest.password() == password,
-            None => failure.level == 1 && !cache.shard(&self.name).names.was_right(&self.name, &failure.digest),
+            None => failure.level == 1 && !cache.shards.lock(&self.name).names.was_right(&self.name, &failure.digest),
         }
     }
 }

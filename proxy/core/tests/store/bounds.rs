@@ -134,13 +134,13 @@ fn sweeping_shrinks_the_store_to_a_lowered_limit() {
         fail_from(&mut world, &format!("cn={number}"), "p", host(number));
         world.succeed(&format!("cn={number}"), "q");
     }
-    world.cache.set_max_entries(1000);
+    world.cache.shards().set_max_entries(1000);
     for _ in 0..10 {
         world.cache.sweep(world.now, SWEEP_SLOTS_PER_SHARD);
     }
     let stats = world.cache.stats();
     assert!(stats.live <= 1000 && stats.names <= 1000 && stats.live > 800, "{stats:?}");
-    world.cache.set_max_entries(0);
+    world.cache.shards().set_max_entries(0);
     for _ in 0..10 {
         world.cache.sweep(world.now, SWEEP_SLOTS_PER_SHARD);
     }

@@ -205,7 +205,7 @@ fn only_a_password_that_has_just_succeeded_again_needs_no_lease() {
     let mut world = World::new();
     let needs_no_lease = |world: &World, password: &str| {
         let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", password.as_bytes());
-        world.cache.has_just_succeeded_again(&credential, world.now)
+        world.cache.shards().has_just_succeeded_again(&credential, world.now)
     };
     assert!(!needs_no_lease(&world, "p"), "nothing is known of it");
     world.succeed("cn=a", "p");

@@ -29,7 +29,7 @@ fn copy(from: &World, to: &mut World) {
 fn is_last_good(world: &World, name: &str, password: &str) -> bool {
     let credential = world.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
     world.cache.sync_legacy_hashes(&credential, world.now);
-    world.cache.is_last_good(&credential)
+    world.cache.shards().is_last_good(&credential)
 }
 
 #[test]

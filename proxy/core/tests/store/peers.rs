@@ -217,7 +217,7 @@ fn a_conclusion_releases_the_waiters_and_stores_nothing() {
     assert!(settled.effects.is_empty());
     let (refused, alone) = released(settled);
     assert!(refused.is_empty() && alone.len() == 2 && alone.iter().all(|(_, lease)| !lease.is_shared()));
-    assert_eq!(world.cache.name_facts(&alone[0].1.name()), None);
+    assert_eq!(world.cache.shards().name_facts(&alone[0].1.name()), None);
 
     let lease = attempt(&mut world);
     let settled = world.cache.conclude(lease, Conclusion::Fault, world.now);
@@ -239,11 +239,11 @@ fn peers_do_not_hear_of_every_success_of_the_last_good_password() {
     let mut world = World::new();
     let name = world.cache.hasher().name_key(b"cn=a");
     assert_eq!(names_to_gossip(&mut world, "cn=a", "p", 0, ""), [name], "the first");
-    let first = world.cache.name_facts(&name);
+    let first = world.cache.shards().name_facts(&name);
     assert_eq!(names_to_gossip(&mut world, "cn=a", "p", 0, ""), []);
     assert_eq!(names_to_gossip(&mut world, "cn=a", "p", 49, MUST_CHANGE), [], "it was right as well");
     let tree = world.cache.tree(world.now, world.now);
-    let again = world.cache.name_facts(&name);
+    let again = world.cache.shards().name_facts(&name);
     assert_ne!(first, again, "who asks hears of the last one");
     assert_ne!(tree, world.cache.tree(world.now, world.now), "and then it is told");
     world.pass(TTL);
@@ -286,7 +286,10 @@ fn an_unreplicated_success_survives_the_success_of_another_password() {
     let facts = NameFacts { successes: [other, known(name(0)).successes[0]], ..known(credential.name) };
     let merged = world.cache.merge(&Fact::Name(facts), world.now);
     assert!(merged.changed && merged.newer.is_some());
-    assert!(world.cache.has_succeeded_within(&credential, SECOND, world.now), "it was right later than the other");
+    assert!(
+        world.cache.shards().has_succeeded_within(&credential, SECOND, world.now),
+        "it was right later than the other"
+    );
     let late = FailureFact { name: credential.name, digest: credential.digest, ..peer_failure(1, between) };
     assert!(!world.cache.merge(&Fact::Failure(late), world.now).changed);
 }
@@ -308,18 +311,18 @@ fn a_third_right_password_within_the_ttl_purges_nothing() {
 fn a_last_good_password_is_known_until_it_fails_or_changes() {
     let mut world = World::new();
     let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
-    assert!(!world.cache.has_succeeded_within(&credential, SECOND, world.now));
+    assert!(!world.cache.shards().has_succeeded_within(&credential, SECOND, world.now));
     world.succeed("cn=a", "p");
-    assert!(world.cache.has_succeeded_within(&credential, SECOND, world.now));
+    assert!(world.cache.shards().has_succeeded_within(&credential, SECOND, world.now));
     world.fail("cn=a", "p");
-    assert!(!world.cache.has_succeeded_within(&credential, SECOND, world.now));
+    assert!(!world.cache.shards().has_succeeded_within(&credential, SECOND, world.now));
     world.pass(FIRST_TTL);
     world.succeed("cn=a", "p");
-    assert!(world.cache.has_succeeded_within(&credential, SECOND, world.now));
+    assert!(world.cache.shards().has_succeeded_within(&credential, SECOND, world.now));
     world.tick();
     let changed = NameFacts { last_good_ended: EventTime::at(world.now), ..known(credential.name) };
     assert!(world.cache.merge(&Fact::Name(changed), world.now).changed);
-    assert!(!world.cache.has_succeeded_within(&credential, SECOND, world.now));
+    assert!(!world.cache.shards().has_succeeded_within(&credential, SECOND, world.now));
 }
 
 #[test]
@@ -355,7 +358,7 @@ fn a_clock_jump_drops_failures_and_moves_purges_by_its_size() {
     assert_eq!(world.cache.stats().live, 0);
     let known = world.cache.explain(NameQuery::Name(b"cn=b"), world.now).unwrap();
     assert!(known.last_good.is_some());
-    let purged = world.cache.name_facts(&world.cache.hasher().name_key(b"cn=c")).unwrap().purged;
+    let purged = world.cache.shards().name_facts(&world.cache.hasher().name_key(b"cn=c")).unwrap().purged;
     assert_eq!(purged, EventTime::at(written_at.after(jump)));
     let other = world.lead("cn=a", "q");
     assert!(other.is_shared(), "nobody joins an attempt from before the leap");
@@ -373,7 +376,7 @@ fn during_a_key_rotation_failures_are_stored_under_one_key_and_name_facts_under_
     world.tick();
     let lease = world.lead("cn=a", "p");
     let new = *lease.credential();
-    assert!(world.cache.has_succeeded_within(&new, SECOND, world.now));
+    assert!(world.cache.shards().has_succeeded_within(&new, SECOND, world.now));
     let settled = world.answer(lease, 49, WRONG);
     let learned = settled.effects.iter().find_map(|effect| match effect {
         StoreEffect::Learned { name, digest, stamp, .. } => Some((*name, *digest, stamp.at())),
@@ -385,7 +388,7 @@ fn during_a_key_rotation_failures_are_stored_under_one_key_and_name_facts_under_
     gossiped.sort_unstable();
     both.sort_unstable();
     assert_eq!(gossiped, both);
-    assert!(!world.cache.has_succeeded_within(&new, SECOND, world.now));
+    assert!(!world.cache.shards().has_succeeded_within(&new, SECOND, world.now));
     world.pass(FIRST_TTL);
     let mut gossiped = names_to_gossip(&mut world, "cn=a", "p", 0, "");
     gossiped.sort_unstable();
@@ -410,11 +413,11 @@ fn a_flush_of_everything_voids_only_the_attempts_that_began_before_it() {
     assert!(merged.changed && matches!(merged.effects[..], [StoreEffect::Purged { name: None, removed: 50, .. }]));
     assert_eq!(cache.stats().live, 50);
     let late = cache.merge(&Fact::Failure(peer_failure(3, Tick(now.0 + 3))), now);
-    assert_eq!((late.changed, late.newer), (false, Some(Fact::FlushedAll(cache.flushed_all()))));
+    assert_eq!((late.changed, late.newer), (false, Some(Fact::FlushedAll(cache.shards().flushed_all()))));
     let flushed = cache.flush(FlushScope::All, Tick(now.0 + 200));
-    assert_eq!((flushed.removed, cache.flushed_all()), (50, EventTime::at(Tick(now.0 + 200))));
+    assert_eq!((flushed.removed, cache.shards().flushed_all()), (50, EventTime::at(Tick(now.0 + 200))));
     let older = cache.merge(&Fact::FlushedAll(EventTime::at(now)), now);
-    assert_eq!((older.changed, older.newer), (false, Some(Fact::FlushedAll(cache.flushed_all()))));
+    assert_eq!((older.changed, older.newer), (false, Some(Fact::FlushedAll(cache.shards().flushed_all()))));
 }
 
 #[test]

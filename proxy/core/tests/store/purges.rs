@@ -149,7 +149,7 @@ fn of_two_passwords_that_succeed_in_one_millisecond_the_same_is_the_last_good_on
             assert!(world.answer(lease, 0, "").released.is_empty());
         }
         let credential = |password| world.cache.hasher().credential(LdapVersion::V3, b"cn=a", password);
-        [b"one", b"two"].map(|password| world.cache.is_last_good(&credential(password)))
+        [b"one", b"two"].map(|password| world.cache.shards().is_last_good(&credential(password)))
     });
     assert!(last_good[0] == last_good[1] && last_good[0][0] != last_good[0][1], "{last_good:?}");
 }

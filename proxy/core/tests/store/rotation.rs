@@ -99,7 +99,7 @@ fn a_success_that_began_before_the_rotation_counts_under_the_new_key() {
     let anew = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     assert_eq!([(); 2].map(|()| world.cache.hasher().rehash(&mut success, || Some(anew))), [true, false]);
     let _ = world.answer(success, 0, "");
-    assert!(world.cache.is_last_good(&Credential::of(anew.name, anew.digest)));
+    assert!(world.cache.shards().is_last_good(&Credential::of(anew.name, anew.digest)));
 }
 
 /// Returns a member with both keys that has "p" as wrong under the new one, and has then heard all that `happens` at a

@@ -91,7 +91,7 @@ impl Api {
             reserve: soft_lockout.map(|soft_lockout| soft_lockout.reserve),
             extra_guesses: soft_lockout.and_then(|soft_lockout| soft_lockout.guess_limit()),
             purged_at: gate.cache().record_purged_at(basis.record_key, &basis.record),
-            flushed_all_at: gate.cache().flushed_all().tick(),
+            flushed_all_at: gate.cache().shards().flushed_all().tick(),
             last_login,
             now: gate.time().now(),
         })

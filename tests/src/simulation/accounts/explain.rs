@@ -143,7 +143,7 @@ impl World {
             extra_guesses: soft_lockout.and_then(|it| it.guess_limit()),
             last_login: self.failures_at(member, account, Record::Nameless).last_login,
             purged_at: cache.record_purged_at(RecordKey::Account(state.account), &record),
-            flushed_all_at: cache.flushed_all().tick(),
+            flushed_all_at: cache.shards().flushed_all().tick(),
             now: self.now(),
         })
     }

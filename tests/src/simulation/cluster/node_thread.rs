@@ -65,7 +65,8 @@ impl World {
                     let raised = process.clock.tick(self.now).until(tick);
                     process.clock.set(self.now, tick);
                     // Before it serves, it may have restored its file, or copied purges that a jump moves.
-                    let has_purges = process.cache.stats().names > 0 || process.cache.flushed_all() != EventTime::NEVER;
+                    let has_purges =
+                        process.cache.stats().names > 0 || process.cache.shards().flushed_all() != EventTime::NEVER;
                     let has_early_facts = process.restart.has_restored || has_purges;
                     let has_facts = process.joined || (self.plan.save_interval.is_some() && has_early_facts);
                     if has_facts && raised > Duration::from_secs(5) {

@@ -49,7 +49,7 @@ impl LeaseRequest {
     /// attempt. Then B learns of the change. If she now tries once more at B, that bind waits for her earlier one, and
     /// would be refused with A's answer from before the change.
     fn is_verdict_outdated<W>(&self, cache: &BindCache<W>) -> bool {
-        self.is_voided || cache.last_purge(&self.name, &self.digest) > self.known_purge
+        self.is_voided || cache.shards().last_purge(&self.name, &self.digest) > self.known_purge
     }
 }
 
@@ -93,12 +93,12 @@ impl Node {
                 Some(link) => {
                     let shared = self.owners.shared(credential);
                     let (name, digest) = (shared.name, shared.digest);
-                    let known_purge = step.cache.last_purge(&name, &digest);
+                    let known_purge = step.cache.shards().last_purge(&name, &digest);
                     let asked = LeaseRequest { owner, name, digest, known_purge, granted: false, is_voided: false };
                     self.leases.asked.insert(ask, asked);
                     // Send recent purges first. Alice may have just set this password through this member, and an owner
                     // that has not heard of that would let her bind wait for the refusal of an attempt from before it.
-                    let facts = step.cache.recent_purges(&name, self.settings.lease_life, step.now);
+                    let facts = step.cache.shards().recent_purges(&name, self.settings.lease_life, step.now);
                     if !facts.is_empty() {
                         self.send(step, vec![link], Message::Facts { sent: step.now, facts });
                     }

@@ -851,7 +851,7 @@ fn the_others_get_all_restored_good_passwords_although_anti_entropy_leaves_out_o
     const NAMES: usize = 8_500;
     let mut single = Network::of(1);
     let logins: Vec<_> = (0..NAMES).map(|number| single.credential(&format!("cn=user{number}"), "right")).collect();
-    single.pods[0].cache.set_max_entries(100_000);
+    single.pods[0].cache.shards().set_max_entries(100_000);
     for login in &logins {
         let lease = single.lead(0, login);
         single.settle(0, lease, 0);
@@ -863,5 +863,5 @@ fn the_others_get_all_restored_good_passwords_although_anti_entropy_leaves_out_o
     network.beat(1);
     let restored = network.pods[1].cache.stats().names;
     assert!(restored > 8_192, "{restored}");
-    assert_eq!(logins.iter().filter(|login| network.pods[0].cache.is_last_good(login)).count(), restored);
+    assert_eq!(logins.iter().filter(|login| network.pods[0].cache.shards().is_last_good(login)).count(), restored);
 }

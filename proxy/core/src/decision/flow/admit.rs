@@ -23,7 +23,7 @@ use crate::store::record::{Record, RecordKey};
 
 impl<D: Driver> FlowContext<'_, D> {
     pub(super) fn admit(&mut self) -> Step<D::Ticket> {
-        self.flow.admission.is_last_good = self.cache.is_last_good(&self.flow.credential);
+        self.flow.admission.is_last_good = self.cache.shards().is_last_good(&self.flow.credential);
         if self.is_sprayed() {
             return self.refuse(self.refusal(None), RefusalReason::Sprayed);
         }
@@ -74,7 +74,7 @@ impl<D: Driver> FlowContext<'_, D> {
         let has_empty_record =
             self.flow.admission.record_key.is_some_and(|(record_key, _)| self.cache.record(record_key).is_empty());
         match read {
-            Some(read) if has_empty_record && !self.cache.is_last_good(&self.flow.credential) => {
+            Some(read) if has_empty_record && !self.cache.shards().is_last_good(&self.flow.credential) => {
                 self.judge_after_read(*read)
             }
             Some(_) | None => self.judge_again(),
@@ -111,7 +111,7 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     pub(super) fn judge_again(&mut self) -> Step<D::Ticket> {
-        self.flow.admission.is_last_good = self.cache.is_last_good(&self.flow.credential);
+        self.flow.admission.is_last_good = self.cache.shards().is_last_good(&self.flow.credential);
         self.judge_before_read()
     }
 
@@ -164,7 +164,7 @@ impl<D: Driver> FlowContext<'_, D> {
         // could fail under both names at the same moment. So even a good password takes the lock if the account has
         // logins under other names, unless it is logging in all the time and would queue behind itself.
         let may_race = self.has_logins_under_other_names(&record)
-            && !self.cache.has_just_succeeded_again(&self.flow.credential, self.now);
+            && !self.cache.shards().has_just_succeeded_again(&self.flow.credential, self.now);
         if let Some(lock) =
             self.missing_lock(record_key, password, is_good).filter(|_| may_race || !is_good_under_this_name)
         {

@@ -33,10 +33,10 @@ impl<D: Driver> FlowContext<'_, D> {
         let name = NameMemory {
             is_latest_login: self.is_latest_login(record),
             has_succeeded_since_change: since_settled
-                .is_some_and(|time| cache.has_succeeded_within(credential, time, now)),
+                .is_some_and(|time| cache.shards().has_succeeded_within(credential, time, now)),
             failure: cache.remembered(credential, now).map(|it| it.failure),
             current,
-            hits: cache.hits(credential),
+            hits: cache.shards().hits(credential),
         };
         Evidence {
             record,
@@ -46,7 +46,7 @@ impl<D: Driver> FlowContext<'_, D> {
             // would otherwise pass as good, and be sent although its failure locks the account.
             version: state.map(|state| state.password_version).or_else(|| record.last_version()),
             threshold: read.policy().map(|policy| policy.max_failures),
-            forgotten_at: cache.record_purged_at(record_key, record).max(cache.flushed_all().tick()),
+            forgotten_at: cache.record_purged_at(record_key, record).max(cache.shards().flushed_all().tick()),
             name,
             now,
         }
@@ -73,7 +73,7 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Returns true if a password is known to have been right for the name, or in this record of its account.
     pub(super) fn knows_login(&self, record_key: Option<RecordKey>) -> bool {
-        self.flow.credential.name_keys().all().any(|name| self.cache.has_logged_in(&name))
+        self.flow.credential.name_keys().all().any(|name| self.cache.shards().has_logged_in(&name))
             || record_key.is_some_and(|record_key| self.cache.record(record_key).last_success().is_some())
     }
 
@@ -88,7 +88,7 @@ impl<D: Driver> FlowContext<'_, D> {
     fn is_latest_login(&self, record: &Record) -> bool {
         // The record has a success one tick after it was sent.
         let time_since = |at: Tick| self.now.max(at).next().next().since(at);
-        let is_own = |at| self.cache.has_succeeded_within(&self.flow.credential, time_since(at), self.now);
+        let is_own = |at| self.cache.shards().has_succeeded_within(&self.flow.credential, time_since(at), self.now);
         self.flow.admission.is_last_good && record.last_success().is_none_or(is_own)
     }
 }

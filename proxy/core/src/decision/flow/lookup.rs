@@ -176,7 +176,9 @@ impl<D: Driver> FlowContext<'_, D> {
     /// time skips that, or each login of a busy service would wait for the one before.
     fn ask_owner(&mut self) -> Option<Step<D::Ticket>> {
         let credential = &self.flow.credential;
-        if !self.driver.is_owned_by_peer(credential) || self.cache.has_just_succeeded_again(credential, self.now) {
+        if !self.driver.is_owned_by_peer(credential)
+            || self.cache.shards().has_just_succeeded_again(credential, self.now)
+        {
             return None;
         }
         self.flow.stage = Stage::AskingOwner;

@@ -363,13 +363,13 @@ impl<D: Driver> FlowContext<'_, D> {
     /// password, and their phones go on sending it, that would look like spraying. Nor is a failure at a locked
     /// account, because the directory may refuse the right password too.
     fn evidence_of_guess(&self, is_account_locked: bool) -> Option<SprayEvidence> {
-        let counts = !is_account_locked && !self.cache.was_right(&self.flow.credential);
+        let counts = !is_account_locked && !self.cache.shards().was_right(&self.flow.credential);
         counts.then(|| SprayEvidence::Guess(self.flow.account()))
     }
 
     /// Ends the flow if an identical bind has failed while this one waited.
     fn refuse_if_failed_meanwhile(&mut self) -> Option<Step<D::Ticket>> {
-        let verdict = self.cache.stored_verdict(&self.flow.credential, self.now)?;
+        let verdict = self.cache.shards().stored_verdict(&self.flow.credential, self.now)?;
         Some(self.refuse(verdict, RefusalReason::Coalesced))
     }
 

@@ -114,7 +114,7 @@ pub(super) fn mark_stale_if_from_device<W>(
     let (record_key, record) = cache.record_of(credential)?;
     let password = cache.hasher().password_tags(record_key, secret);
     let (at, failed) = record.failure(password)?;
-    if failed.presented.is_stale || tries(&record, password, cache.hits(credential)) < threshold {
+    if failed.presented.is_stale || tries(&record, password, cache.shards().hits(credential)) < threshold {
         return None;
     }
     // Adding an event would copy the record while we still hold it.

@@ -68,7 +68,7 @@ pub(super) fn account_of<D: Driver>(driver: &D, credential: &Credential) -> Opti
 /// Returns true if the binds after this one must not overtake it, because it may be held back and counted.
 #[inline]
 pub(super) fn needs_place<D: Driver>(driver: &D, credential: &Credential, account: AccountId, record: &Record) -> bool {
-    if driver.cache().is_last_good(credential) || !can_be_stopped(driver, credential) {
+    if driver.cache().shards().is_last_good(credential) || !can_be_stopped(driver, credential) {
         return false;
     }
     is_new_guess(record, driver.cache().hasher().password_tags(RecordKey::Account(account), driver.request().secret))

@@ -180,7 +180,7 @@ impl Site {
             reserve,
             extra_guesses: self.protection.guess_limit(),
             purged_at,
-            flushed_all_at: self.cache.flushed_all().tick(),
+            flushed_all_at: self.cache.shards().flushed_all().tick(),
             last_login,
             now: self.now,
         })

@@ -289,7 +289,7 @@ fn neither_a_rename_nor_a_third_password_passes_for_a_flush() {
         let mut site = after_login(Site::soft(OpenLdap, 5));
         site.cache.set_policy(StorePolicy { ttl: Duration::from_secs(60), ..fixture::policy() });
         story(&mut site);
-        assert!(site.cache.purged_at(&site.cache.hasher().name_key(b"a")).is_some());
+        assert!(site.cache.shards().purged_at(&site.cache.hasher().name_key(b"a")).is_some());
         assert!(!site.cache.has_unused_flush(&site.cache.hasher().name_key(b"a"), site.now));
     }
 }

@@ -163,8 +163,8 @@ fn the_files_of_all_releases_keep_the_passwords_of_names_in_each_script() {
                 cache.sync_legacy_hashes(&login, now);
                 login
             };
-            assert!(cache.is_last_good(&login("right")), "{user}");
-            assert!(cache.stored_verdict(&login("stale"), now).is_some(), "{user}");
+            assert!(cache.shards().is_last_good(&login("right")), "{user}");
+            assert!(cache.shards().stored_verdict(&login("stale"), now).is_some(), "{user}");
             let record = cache.record_of(&login("right"));
             assert_eq!(record.is_some(), has_records, "{user}");
             if let Some((holder, record)) = record {

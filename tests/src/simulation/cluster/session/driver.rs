@@ -98,6 +98,6 @@ impl Process {
 
     pub(super) fn is_last_good(&self, pair: Pair) -> bool {
         let Bind { version, name, password } = Bind::new(pair);
-        self.cache.is_last_good(&self.cache.hasher().credential(version, name.as_bytes(), password.as_bytes()))
+        self.cache.shards().is_last_good(&self.cache.hasher().credential(version, name.as_bytes(), password.as_bytes()))
     }
 }
