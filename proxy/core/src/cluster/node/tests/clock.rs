@@ -1,0 +1,62 @@
+//! Members whose clocks disagree.
+
+use super::Network;
+use crate::cluster::event::NodeEvent;
+use crate::store::FlushScope;
+
+#[test]
+fn clusters_an_hour_apart_drop_their_failures_when_they_meet() {
+    let mut network = Network::new();
+    network.add("slow", 0);
+    network.add("fast", 3_600_000);
+    for at in 0..2 {
+        network.handle(at, NodeEvent::Discovered { others: 0 });
+    }
+    network.fails(1, "cn=alice", "new");
+    // In real time this is later: the password is changed to the one that was wrong before.
+    network.pods[0].now.0 += 60_000;
+    let pod = &network.pods[0];
+    let effects = pod.cache.password_changed(b"cn=alice", pod.now);
+    network.handle(0, NodeEvent::Learned(effects));
+    network.connect(0, 1);
+    network.connect(1, 0);
+    network.run();
+    network.beat(30);
+    assert!((0..2).all(|at| !network.refuses(at, "cn=alice", "new")));
+}
+
+/// The clock of the first member stands still for 15 s, as that of a virtual machine does in a pause.
+fn pause_first_member(network: &mut Network) {
+    network.pods[1..].iter_mut().for_each(|pod| pod.now.0 += 15_000);
+}
+
+fn flush_all_at_first_member(network: &mut Network) {
+    let flushed = network.pods[0].cache.flush(FlushScope::All, network.pods[0].now);
+    network.handle(0, NodeEvent::Learned(flushed.effects));
+    network.run();
+}
+
+#[test]
+fn a_member_that_was_paused_does_not_repeat_an_old_flush() {
+    let mut network = Network::of(3);
+    flush_all_at_first_member(&mut network);
+    network.beat(120);
+    network.fails(1, "cn=alice", "old");
+    network.run();
+    pause_first_member(&mut network);
+    network.beat(60);
+    assert!((0..3).all(|at| network.refuses(at, "cn=alice", "old")));
+}
+
+#[test]
+fn a_flush_at_a_member_that_has_just_woken_up_voids_the_failures_of_its_pause() {
+    let mut network = Network::of(3);
+    pause_first_member(&mut network);
+    network.pods[1].now.0 -= 1_000;
+    network.fails(1, "cn=alice", "new");
+    network.pods[1].now.0 += 1_000;
+    network.queue.clear();
+    flush_all_at_first_member(&mut network);
+    network.beat(60);
+    assert!((0..3).all(|at| !network.refuses(at, "cn=alice", "new")));
+}

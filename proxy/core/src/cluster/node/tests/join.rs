@@ -1,0 +1,99 @@
+//! What a new member waits for before it serves.
+
+use super::Network;
+use crate::cluster::event::NodeEvent;
+use crate::cluster::message::{MemberPhase, Message};
+use crate::cluster::node::join::DIAL_BACK_TIMEOUT_BEATS;
+
+#[test]
+fn a_joiner_has_everything_before_it_serves() {
+    let mut network = Network::of(3);
+    for number in 0..3_000 {
+        network.fails(number % 3, &format!("cn=user{number}"), "old");
+    }
+    network.run();
+    network.beat(8);
+    let late = network.add("corp-3", 3_600_000);
+    network.connect_all(late);
+    network.handle(late, NodeEvent::Discovered { others: 3 });
+    network.run();
+    let pod = &network.pods[late];
+    assert_eq!((pod.joined, pod.node.phase()), (Some(true), MemberPhase::Joined));
+    assert_eq!(pod.cache.stats().live, 3_000);
+    assert_eq!(pod.now, network.pods[0].now, "a joiner goes by the time of those whom it joins");
+}
+
+#[test]
+fn a_large_store_is_sent_to_a_joiner_once() {
+    let mut network = Network::of(2);
+    for number in 0..6_000 {
+        network.fails(0, &format!("cn=user{number}"), "old");
+    }
+    network.run();
+    network.beat(8);
+    network.sent.clear();
+    let late = network.add("corp-2", 0);
+    network.connect_all(late);
+    network.handle(late, NodeEvent::Discovered { others: 2 });
+    network.run();
+    assert_eq!((network.pods[late].joined, network.pods[late].cache.stats().live), (Some(true), 6_000));
+    assert!(!network.sent.iter().any(|message| matches!(message, Message::Leaves { .. })));
+}
+
+#[test]
+fn the_first_start_of_a_cluster_waits_for_nobody() {
+    let mut network = Network::new();
+    for number in 0..3 {
+        network.add(&format!("corp-{number}"), number as u64 * 1_000);
+    }
+    network.connect_all(0);
+    network.connect(1, 2);
+    network.connect(2, 1);
+    for number in 0..3 {
+        network.handle(number, NodeEvent::Discovered { others: 2 });
+    }
+    network.run();
+    network.beat(8);
+    assert!(network.pods.iter().all(|pod| pod.joined == Some(true)));
+    // A member that served before it knew the others would own every name, and so would they.
+    assert!(network.pods.iter().all(|pod| pod.joined_before == 2));
+    assert!(network.pods.iter().all(|pod| pod.now == network.pods[2].now), "all run by the fastest clock");
+}
+
+#[test]
+fn a_node_joins_after_ten_seconds_without_the_members_that_it_expects() {
+    let mut network = Network::new();
+    network.add("corp-0", 0);
+    network.handle(0, NodeEvent::Discovered { others: 4 });
+    network.beat(19);
+    assert_eq!(network.pods[0].joined, None);
+    network.beat(1);
+    assert_eq!(network.pods[0].joined, Some(false));
+}
+
+/// A member without a connection to a new one would let its clients' binds go beside the new one's.
+#[test]
+fn a_joiner_waits_a_moment_until_it_is_dialled_back() {
+    let mut network = Network::of(1);
+    for (number, answers) in [(1, true), (2, false)] {
+        network.add(&format!("corp-{number}"), 0);
+        network.connect(number, 0);
+        network.handle(number, NodeEvent::Discovered { others: 1 });
+        network.run();
+        assert_eq!(network.pods[number].joined, None);
+        match answers {
+            true => network.connect(0, number),
+            false => network.beat(DIAL_BACK_TIMEOUT_BEATS),
+        }
+        network.run();
+        assert_eq!(network.pods[number].joined, Some(true));
+    }
+}
+
+#[test]
+fn a_node_that_discovers_no_other_waits_for_nothing() {
+    let mut network = Network::new();
+    network.add("corp-0", 0);
+    network.handle(0, NodeEvent::Discovered { others: 0 });
+    assert_eq!(network.pods[0].joined, Some(true));
+}

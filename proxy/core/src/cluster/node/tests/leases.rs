@@ -1,0 +1,169 @@
+//! The owner of a name grants one lease at a time, also while members die or hang.
+
+use std::sync::Arc;
+
+use super::{Network, Waiter};
+use crate::cluster::event::{NodeEvent, Permission};
+use crate::cluster::message::AskId;
+use crate::cluster::owners::{Owner, Owners};
+use crate::store::verdict::tests::verdict;
+use crate::store::{Conclusion, Credential, Decision, FlushScope, Outcome, Release, Source};
+
+#[test]
+fn the_owner_grants_one_lease_and_gives_the_waiters_its_verdict() {
+    let mut network = Network::of(3);
+    let credential = network.name_owned_by(1, 0);
+    let (one, two) = (network.lead(1, &credential), network.lead(2, &credential));
+    network.ask(1, 7, credential);
+    network.ask(2, 8, credential);
+    assert_eq!(network.permits(1), [(7, Permission::Granted)]);
+    assert_eq!(network.permits(2), [(8, Permission::Waiting)]);
+    // A session at the owner itself waits with them.
+    let pod = &network.pods[0];
+    let parked = pod.cache.decide(&credential, Source::local(), pod.now, || Waiter::Session(5));
+    assert!(matches!(parked, Decision::Wait));
+    network.settle(1, one, 49);
+    network
+        .handle(1, NodeEvent::Concluded { ask: AskId(7), conclusion: Conclusion::Verdict(Arc::new(verdict(49, b""))) });
+    network.run();
+    assert!(matches!(network.permits(2)[..], [(8, Permission::Verdict(_))]));
+    assert!(matches!(network.pods[0].sessions[..], [(Waiter::Session(5), Release::Answer(_))]));
+    let pod = &network.pods[2];
+    let _ = pod.cache.conclude(two, Conclusion::Fault, pod.now);
+    assert!(network.pods.iter().all(|pod| pod.cache.stats().in_flight == 0));
+    assert!(network.pods[0].node.leases_are_empty());
+}
+
+#[test]
+fn a_member_that_learns_of_a_purge_while_it_waits_does_not_take_the_verdict_from_before_it() {
+    let mut network = Network::of(3);
+    let credential = network.name_owned_by(1, 0);
+    network.ask(1, 7, credential);
+    network.ask(2, 8, credential);
+    assert_eq!(network.permits(2), [(8, Permission::Waiting)]);
+
+    // The owner has not heard of this flush when the first attempt ends.
+    network.pods[2].cache.flush(FlushScope::All, network.pods[2].now);
+    let conclusion = Conclusion::Verdict(Arc::new(verdict(49, b"")));
+    network.handle(1, NodeEvent::Concluded { ask: AskId(7), conclusion });
+    network.run();
+    assert_eq!(network.permits(2), [(8, Permission::AskAgain)]);
+    network.ask(2, 9, credential);
+    assert_eq!(network.permits(2), [(9, Permission::Granted)]);
+}
+
+#[test]
+fn a_holder_that_dies_frees_its_lease() {
+    let mut network = Network::of(3);
+    let credential = network.name_owned_by(1, 0);
+    network.ask(1, 7, credential);
+    network.ask(2, 8, credential);
+    assert_eq!(network.permits(2), [(8, Permission::Waiting)]);
+    network.cut(0, 1);
+    network.run();
+    assert_eq!(network.permits(2), [(8, Permission::Granted)]);
+    network.handle(2, NodeEvent::Concluded { ask: AskId(8), conclusion: Conclusion::Success });
+    network.run();
+    assert!(network.pods[0].node.leases_are_empty() && network.pods[0].cache.stats().in_flight == 0);
+}
+
+#[test]
+fn a_holder_that_hangs_frees_its_lease_too() {
+    let mut network = Network::of(2);
+    let credential = network.name_owned_by(1, 0);
+    network.ask(1, 7, credential);
+    network.beat(26);
+    assert!(network.pods[0].node.leases_are_empty() && network.pods[0].cache.stats().in_flight == 0);
+}
+
+#[test]
+fn binds_go_on_when_an_owner_dies_or_hangs() {
+    let mut network = Network::of(3);
+    let credential = network.name_owned_by(1, 0);
+    let owner = network.pods[0].node.settings.node;
+    network.handle(1, NodeEvent::Ask { ask: AskId(7), credential });
+    network.handle(1, NodeEvent::Withdrawn { ask: AskId(7), timed_out: true });
+    assert_ne!(network.pods[1].node.owners().owner_of(&credential), Owner::Other(owner), "it is not asked again");
+    network.run();
+    assert_eq!(network.pods[1].node.owners().owner_of(&credential), Owner::Other(owner), "until it is heard of");
+    assert!(network.pods[0].node.leases_are_empty(), "what it granted too late was withdrawn");
+    network.permits(1);
+    network.handle(1, NodeEvent::Ask { ask: AskId(9), credential });
+    network.cut(0, 1);
+    assert_eq!(network.permits(1), [(9, Permission::AskAgain)]);
+}
+
+/// Returns a name that pod 0 owns, and pod 2 once pod 0 is gone.
+fn passes_from_0_to_2(network: &Network) -> Credential {
+    let node = |at: usize| network.pods[at].node.settings.node;
+    let survivors = Owners::new(node(1), [node(2)], network.pods[1].node.settings.keys, false);
+    (0..)
+        .map(|number| network.credential(&format!("cn=user{number}"), "stale"))
+        .filter(|credential| network.pods[1].node.owners().owner_of(credential) == Owner::Other(node(0)))
+        .find(|credential| survivors.owner_of(credential) == Owner::Other(node(2)))
+        .unwrap()
+}
+
+#[test]
+fn a_member_whose_bind_has_no_time_left_for_the_next_owner_goes_by_itself_until_that_one_answers() {
+    let mut network = Network::of(3);
+    let credential = passes_from_0_to_2(&network);
+    network.cut(0, 1);
+    network.cut(0, 2);
+    network.handle(1, NodeEvent::Ask { ask: AskId(7), credential });
+    network.handle(1, NodeEvent::Withdrawn { ask: AskId(7), timed_out: true });
+    let owns =
+        |network: &Network| [1, 2].map(|at| network.pods[at].node.owners().owner_of(&credential) == Owner::Myself);
+    assert_eq!(owns(&network), [true, true]);
+    network.run();
+    assert_eq!(owns(&network), [false, true]);
+}
+
+#[test]
+fn waiters_of_an_owner_that_dies_share_one_attempt() {
+    let mut network = Network::of(3);
+    let credential = passes_from_0_to_2(&network);
+    let _dies = network.lead(0, &credential);
+    let (_one, two) = (network.lead(1, &credential), network.lead(2, &credential));
+    network.ask(1, 7, credential);
+    network.ask(2, 8, credential);
+    assert_eq!(
+        (network.permits(1), network.permits(2)),
+        (vec![(7, Permission::Waiting)], vec![(8, Permission::Waiting)])
+    );
+
+    network.cut(0, 1);
+    assert_eq!(network.permits(1), [(7, Permission::AskAgain)]);
+    network.ask(1, 9, credential);
+    assert_eq!(
+        network.permits(1),
+        [(9, Permission::Waiting)],
+        "pod 2 waits itself, and does not know yet that it is the owner"
+    );
+    network.cut(0, 2);
+    assert_eq!(network.permits(2), [(8, Permission::AskAgain)]);
+    network.ask(2, 10, credential);
+    assert_eq!(network.permits(2), [(10, Permission::Free)]);
+
+    let pod = &network.pods[2];
+    let settled =
+        pod.cache.settle(two, Outcome::Verdict { verdict: verdict(49, b""), upstream: "dc1".into() }, pod.now);
+    for (waiter, release) in settled.released {
+        let Waiter::Peer(waiter) = waiter else { panic!("no session waits") };
+        network.handle(2, NodeEvent::Released { waiter, release });
+    }
+    network.run();
+    assert!(matches!(network.permits(1)[..], [(9, Permission::Verdict(_))]));
+}
+
+#[test]
+fn an_owner_that_does_not_know_yet_that_it_is_one_grants_all_the_same() {
+    let mut network = Network::of(3);
+    let credential = passes_from_0_to_2(&network);
+    network.cut(0, 1);
+    network.ask(1, 7, credential);
+    assert_eq!(network.permits(1), [(7, Permission::Granted)]);
+    let pod = &network.pods[2];
+    let own = pod.cache.decide(&credential, Source::local(), pod.now, || Waiter::Session(5));
+    assert!(matches!(own, Decision::Wait), "its own sessions wait for that attempt");
+}
