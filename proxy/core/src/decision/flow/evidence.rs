@@ -16,8 +16,7 @@ impl<D: Driver> FlowContext<'_, D> {
     /// Returns the evidence that the store has without a read. It is only enough to tell whether the password is good.
     pub(super) fn evidence_before_read<'r>(&self, record: &'r Record, password: PasswordTags) -> Evidence<'r> {
         let name = NameMemory { is_latest_login: self.is_latest_login(record), ..NameMemory::default() };
-        let version = record.last_version();
-        Evidence { record, password, state: None, version, threshold: None, forgotten_at: None, name, now: self.now }
+        Evidence { record, password, state: None, threshold: None, forgotten_at: None, name, now: self.now }
     }
 
     pub(super) fn evidence<'r>(
@@ -42,9 +41,6 @@ impl<D: Driver> FlowContext<'_, D> {
             record,
             password,
             state,
-            // If the read has failed, the change that an earlier one has shown still holds. The phone's former password
-            // would otherwise pass as good, and be sent although its failure locks the account.
-            version: state.map(|state| state.password_version).or_else(|| record.last_version()),
             threshold: read.policy().map(|policy| policy.max_failures),
             forgotten_at: cache.record_purged_at(record_key, record).max(cache.shards().flushed_all().tick()),
             name,

@@ -15,8 +15,6 @@ pub(in crate::decision) struct Evidence<'a> {
     pub password: PasswordTags,
     /// `None` if the account has not been read, or could not be.
     pub state: Option<&'a AccountState>,
-    /// The version of the account's password: that of the read, or without one the last in the record.
-    pub version: Option<PasswordVersion>,
     /// `None` if no policy is known that locks the account.
     pub threshold: Option<u32>,
     /// The last flush, also of everything, or write to the account through a member.
@@ -62,7 +60,7 @@ impl Evidence<'_> {
         };
         let has_changed_unseen = good.version.and_then(|it| self.record.changed_unseen(it)) > Some(good.at);
         let has_changed = match good.version {
-            Some(then) => self.version.is_some_and(|now| now != then),
+            Some(then) => self.version().is_some_and(|now| now != then),
             None => self.may_be_older_than_change(Some(good.at)),
         };
         // Two changes within one second show as one. Only the login with another password gives the second one away,
@@ -70,6 +68,14 @@ impl Evidence<'_> {
         let is_superseded = self.state.is_some_and(|state| !state.directory.spares_former_password())
             && Some(good.at) < self.record.last_success();
         !has_changed_unseen && !has_changed && !is_superseded
+    }
+
+    /// Returns the version of the account's password: that of the read, or without one the last in the record.
+    ///
+    /// If the read has failed, the change that an earlier one has shown still holds. The phone's former password would
+    /// otherwise pass as good, and be sent although its failure locks the account.
+    fn version(&self) -> Option<PasswordVersion> {
+        self.state.map(|state| state.password_version).or_else(|| self.record.last_version())
     }
 
     /// After a rotation of the hashing key, or a login at which the account could not be read, only the name knows the

@@ -167,7 +167,7 @@ impl<'a> AccountView<'a> {
     ) -> (PasswordClass, Ruling) {
         let &Self { record, reserve, .. } = self;
         // Until something fails at the proxy, a login with the last password causes no read, and so sees no change.
-        let before_read = Evidence { state: None, version: record.last_version(), ..evidence };
+        let before_read = Evidence { state: None, ..evidence };
         if record.has_no_attempts_since_success() && before_read.is_good() {
             evidence = before_read;
         }
@@ -193,7 +193,6 @@ impl<'a> AccountView<'a> {
             record: self.record,
             password: PasswordTags { current: password, previous: None },
             state,
-            version: state.map(|state| state.password_version).or_else(|| self.record.last_version()),
             threshold: self.read.policy().map(|policy| policy.max_failures),
             forgotten_at: flushed.max(self.purged_at).max(self.flushed_all_at),
             name: NameMemory { has_succeeded_since_change, ..NameMemory::default() },
