@@ -231,7 +231,7 @@ impl<D: Driver> FlowContext<'_, D> {
             if !self.flow.protection.is_shadow {
                 return self.refuse(verdict, RefusalReason::StillWrong);
             }
-            self.flow.would_be_refused = Some(true);
+            self.flow.shadow.note_refusal();
             return self.send(self.forwarded(Some(read)), None);
         }
         self.flow.admission.is_good = class == PasswordClass::Good;

@@ -68,7 +68,7 @@ impl<D: Driver> FlowContext<'_, D> {
         if class.is_some_and(VerdictClass::is_wrong) && settled.effects.is_empty() {
             // An identical bind was in flight too, and its failure is already stored. `Enforce` would have let this one
             // wait for that answer, so shadow mode counts it as refused.
-            self.flow.would_be_refused = self.flow.would_be_refused.map(|_| true);
+            self.flow.shadow.note_refusal();
         }
         if let Some(class) = class {
             self.record_answer(&Answered { sent, after, refused }, class, &mut settled.effects);
@@ -84,7 +84,7 @@ impl<D: Driver> FlowContext<'_, D> {
         Step::PassAnswer(*self.out.outcome.insert(BindOutcome {
             answer: code.zip(class),
             retention,
-            would_be_refused: self.flow.would_be_refused,
+            would_be_refused: self.flow.shadow.would_be_refused(),
             has_locked: sent.has_locked(after),
             has_helped_to_lock: refused.is_some_and(|it| it.has_helped_to_lock()),
             clock_sample: refused.and_then(|it| Some(ClockSample { written: it.failed_at()?, elapsed: it.elapsed })),
@@ -111,7 +111,7 @@ impl<D: Driver> FlowContext<'_, D> {
     fn retention(&self, last_read: Option<&Read>, refused: Option<Refused<'_>>) -> Retention {
         // Shadow mode also forwards the repetitions that `Enforce` would have answered from the cache. If their
         // failures were stored, they could raise the TTL beyond what `Enforce` would have reached.
-        if self.flow.would_be_refused == Some(true) {
+        if self.flow.shadow.would_be_refused() == Some(true) {
             return Retention::Nothing;
         }
         if last_read.is_some_and(|read| matches!(read.found, Found::Nobody)) {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::refusal::{mark_stale_if_from_device, wrong_password};
 use super::screen::{Screening, first_screening, needs_place};
+use super::shadow::Shadow;
 use super::{Admission, FirstLookup, Flow, FlowContext, Stage, waiter};
 use crate::account::decide::{self, RetryDecision};
 use crate::decision::accounts::{LastRead, Read};
@@ -20,7 +21,7 @@ enum LookedUp<Ticket> {
     /// The bind has the lease. In shadow mode, it comes with whether `Enforce` would have answered from the cache.
     Leads {
         lease: Lease,
-        would_be_refused: Option<bool>,
+        shadow: Shadow,
         has_failed_before: bool,
     },
     /// The store has taken a waiter, so there is a ticket.
@@ -71,9 +72,8 @@ impl Flow {
             source,
             protection,
             admission: Admission::default(),
-            was_remembered: false,
             is_second_try: false,
-            would_be_refused: None,
+            shadow: Shadow::Off,
             lease: None,
             place: None,
             spray_evidence: None,
@@ -114,7 +114,8 @@ fn look_up<D: Driver>(
     };
     if protection.is_shadow {
         let (is_remembered, lease) = cache.decide_in_shadow(credential, source, holds, now);
-        return LookedUp::Leads { lease, would_be_refused: Some(is_remembered), has_failed_before };
+        let shadow = if is_remembered { Shadow::WouldAnswerFromCache } else { Shadow::WouldForward };
+        return LookedUp::Leads { lease, shadow, has_failed_before };
     }
     let mut ticket = None;
     match cache.decide_by_state(credential, source, holds, now, || waiter(driver, &mut ticket)) {
@@ -124,7 +125,7 @@ fn look_up<D: Driver>(
             }
             LookedUp::Remembered(verdict)
         }
-        Decision::Lead(lease) => LookedUp::Leads { lease, would_be_refused: None, has_failed_before },
+        Decision::Lead(lease) => LookedUp::Leads { lease, shadow: Shadow::Off, has_failed_before },
         Decision::Wait => LookedUp::Waits(ticket),
     }
 }
@@ -143,11 +144,10 @@ impl<D: Driver> FlowContext<'_, D> {
     fn on_looked_up(&mut self, lookup: LookedUp<D::Ticket>) -> Step<D::Ticket> {
         match lookup {
             LookedUp::Remembered(verdict) => self.refuse(verdict, RefusalReason::StillWrong),
-            LookedUp::Leads { lease, would_be_refused, has_failed_before } => {
+            LookedUp::Leads { lease, shadow, has_failed_before } => {
                 self.flow.is_second_try = has_failed_before && self.cache.is_second_try(lease.credential(), self.now);
                 self.flow.lease = Some(lease);
-                self.flow.would_be_refused = would_be_refused;
-                self.flow.was_remembered = would_be_refused == Some(true);
+                self.flow.shadow = shadow;
                 self.lead()
             }
             LookedUp::Waits(Some(ticket)) => {

@@ -24,12 +24,14 @@ mod learn;
 mod lookup;
 mod refusal;
 mod screen;
+mod shadow;
 mod waits;
 
 use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::shadow::Shadow;
 pub use self::waits::{LOGIN_DRAIN_TIME, max_logins_in_flight};
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
@@ -53,11 +55,8 @@ pub struct Flow {
     source: Source,
     protection: Protection,
     admission: Admission,
-    /// True if the cache had an answer for this password. Only in shadow mode does a flow begin in that case.
-    was_remembered: bool,
     is_second_try: bool,
-    /// In shadow mode, whether `Enforce` would have kept the bind from the directory.
-    would_be_refused: Option<bool>,
+    shadow: Shadow,
     /// Identical binds wait for as long as the flow holds it.
     lease: Option<Lease>,
     /// Held while the bind waits in a queue of the limit on guessing, and while others may have to wait there for it.
@@ -238,7 +237,7 @@ impl Flow {
         self.stage = Stage::Ended;
         self.leave_queue(cache, out);
         let Some(lease) = self.lease.take() else { return };
-        out.outcome = Some(BindOutcome::unanswered(self.would_be_refused));
+        out.outcome = Some(BindOutcome::unanswered(self.shadow.would_be_refused()));
         out.add(cache.settle(lease, Outcome::Fault, now));
     }
 
@@ -265,9 +264,10 @@ impl Flow {
         &self.credential
     }
 
+    /// Returns true if the cache had an answer for this password. Only in shadow mode does a flow begin in that case.
     #[must_use]
     pub fn was_remembered(&self) -> bool {
-        self.was_remembered
+        self.shadow == Shadow::WouldAnswerFromCache
     }
 
     /// Returns true if the flow has refused a password that the directory has not refused, and that may be right.
