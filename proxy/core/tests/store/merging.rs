@@ -295,7 +295,7 @@ impl Pair {
     }
 
     fn credential(&self, password: u8) -> Credential {
-        self.caches[0].credential(LdapVersion::V3, b"cn=a", &[password])
+        self.caches[0].hasher().credential(LdapVersion::V3, b"cn=a", &[password])
     }
 
     fn step(&mut self, step: Step) -> Result<(), TestCaseError> {
@@ -350,7 +350,10 @@ impl Pair {
                 bindproxy_core::store::StoreEffect::Learned { name, digest, .. } => {
                     self.caches[at].failure(name, digest, self.now).map(Fact::Failure)
                 }
-                effect => effect.name_to_replicate().and_then(|name| self.caches[at].name_facts(&name)).map(Fact::Name),
+                effect => effect
+                    .name_to_replicate()
+                    .and_then(|name| self.caches[at].shards().name_facts(&name))
+                    .map(Fact::Name),
             };
             if let Some(fact) = fact {
                 self.known[at].push(fact.clone());
