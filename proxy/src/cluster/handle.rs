@@ -51,6 +51,7 @@ pub(super) enum GatherReply {
 /// The duty to tell the owner of a name the outcome of an attempt. If it is dropped without a report, it counts as a
 /// fault, so the next attempt gets the lease.
 #[derive(Debug)]
+#[must_use = "dropping it reports a fault to the owner"]
 pub struct Report {
     cluster: Arc<ClusterHandle>,
     ask: Option<AskId>,
@@ -73,6 +74,7 @@ impl Drop for Report {
 }
 
 /// A question to the owner of a name about one attempt. If it is dropped before the last reply, it is withdrawn.
+#[must_use = "dropping it withdraws the question"]
 pub struct Question {
     cluster: Arc<ClusterHandle>,
     ask: Option<AskId>,

@@ -18,6 +18,7 @@ use super::lease::NoLease;
 use crate::cluster::peers::{ClusterReport, Peers as _};
 
 /// Holds a lock on an account until it is dropped.
+#[must_use = "dropping it releases the lock"]
 pub struct AccountGuard {
     _lease: Attempt,
 }

@@ -30,6 +30,7 @@ pub struct Presented<'a> {
 ///
 /// Dropping it before its last step (after a panic, or at shutdown) counts as a transport error, so that the next
 /// waiting bind gets the lease, here and at the member that owns the name.
+#[must_use = "dropping it abandons the bind"]
 pub struct Attempt {
     gate: Arc<Gate>,
     pub flow: Box<Flow>,
@@ -40,6 +41,7 @@ pub struct Attempt {
 }
 
 /// What the store says about a bind at first sight.
+#[must_use = "dropping an open attempt abandons the bind"]
 pub enum Lookup {
     /// The same password has failed for this name, and this was the answer.
     Remembered(Arc<Verdict>),
@@ -88,7 +90,6 @@ impl Driver for Presented<'_> {
 }
 
 impl Presented<'_> {
-    #[must_use]
     pub fn begin(&self, credential: &Credential, source: Source, protection: Protection) -> Lookup {
         let mut out = Output::default();
         match Flow::begin(self, credential, source, protection, &mut out) {

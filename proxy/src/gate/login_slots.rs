@@ -36,6 +36,7 @@ struct Shard {
 struct Waiter(oneshot::Sender<SlotGuard>);
 
 /// Holds a slot until it is dropped.
+#[must_use = "dropping it gives the slot back"]
 pub struct SlotGuard {
     /// `None` once the slot is given back.
     shard: Option<SharedShard>,
@@ -43,6 +44,7 @@ pub struct SlotGuard {
     result: SlotResult,
 }
 
+#[must_use = "dropping it gives up the slot or the place in the queue"]
 pub enum SlotRequest {
     Granted(SlotGuard),
     Queued(oneshot::Receiver<SlotGuard>),
@@ -61,7 +63,6 @@ impl Default for LoginSlots {
 }
 
 impl LoginSlots {
-    #[must_use]
     pub fn request(&self, slots: Slots, now: ProcessTick) -> (SlotRequest, LoginRate) {
         self.request_by((slots.account, None), slots, now)
     }

@@ -128,7 +128,6 @@ impl Gate {
     }
 
     /// Begins [`Step::TakeSlot`](bindproxy_core::decision::step::Step::TakeSlot).
-    #[must_use]
     pub fn request_slot(&self, slots: Slots, now: ProcessTick) -> (SlotRequest, LoginRate) {
         self.login_slots.request(slots, now)
     }

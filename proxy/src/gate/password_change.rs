@@ -14,6 +14,7 @@ use crate::codec::code;
 /// If it is dropped between [`Self::sent`] and [`Self::answered`], the directory may carry it out all the same: after a
 /// timeout, an abandon, or the loss of either connection. Alice may then try her new password a moment too early, and
 /// the negative cache would go on refusing it after it has become right. So such a change is followed for a while.
+#[must_use = "it must be told when the change is sent and answered"]
 pub struct PasswordChange {
     gate: Arc<Gate>,
     name: Box<[u8]>,
@@ -23,7 +24,6 @@ pub struct PasswordChange {
 
 impl PasswordChange {
     /// `new` is the password, if the request shows it.
-    #[must_use]
     pub fn new(gate: &Arc<Gate>, name: &[u8], new: Option<&[u8]>) -> Self {
         let change = match new {
             Some(new) => UnknownChange::to(&gate.cache.hasher().credential(LdapVersion::V3, name, new)),

@@ -143,7 +143,7 @@ fn tree() -> String {
     let verdict = Verdict::from_response(&answer, &frame::peek(&answer, 100).unwrap().unwrap()).unwrap();
     let ([failed, good], stamp) = (["failed", "good"].map(login), Stamp::new(Tick(50_000), Origin::new(7)));
     let (name, digest, expires, verdict) = (failed.name, failed.digest, now.after(TTL), verdict.into());
-    cache.merge(
+    let _ = cache.merge(
         &Fact::Failure(FailureFact { name, digest, stamp, expires, level: 1, password_version: None, verdict }),
         now,
     );
@@ -156,7 +156,7 @@ fn tree() -> String {
         others_purged: EventTime::NEVER,
         others_except: PasswordDigest::NONE,
     };
-    cache.merge(&Fact::Name(facts), now);
+    let _ = cache.merge(&Fact::Name(facts), now);
     sums(&cache)
 }
 
@@ -176,7 +176,7 @@ fn tree_of_record() -> String {
         EventKind::FailuresForgotten,
         EventKind::Changed(version),
     ] {
-        cache.add_event(HOLDER, kind, Tick(50_000));
+        let _ = cache.add_event(HOLDER, kind, Tick(50_000));
     }
     sums(&cache)
 }

@@ -112,6 +112,7 @@ pub enum Permission {
 
 /// An order from the node to its event loop.
 #[derive(Debug)]
+#[must_use = "effects must be performed"]
 pub enum NodeEffect<S> {
     /// The message is encoded once for all connections.
     Send {

@@ -219,6 +219,7 @@ impl BindOutcome {
 
 /// What the driver passes on after each call, in the order of the fields. The other members must hear of a bind's
 /// outcome before the next bind with its password is released, or that one could be sent although the answer is known.
+#[must_use = "effects must be published, and waiters released"]
 pub struct Output<Waiter> {
     pub outcome: Option<BindOutcome>,
     pub effects: Vec<StoreEffect>,

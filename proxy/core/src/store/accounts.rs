@@ -33,6 +33,7 @@ impl<W> BindCache<W> {
     }
 
     /// Adds an event to a record. Returns the effect for the other members, unless it was known.
+    #[must_use = "effects must be published"]
     pub fn add_event(&self, record_key: RecordKey, kind: EventKind, at: Tick) -> Option<StoreEffect> {
         let fact = AccountFact { record_key, event: AccountEvent { at, kind } };
         self.records.write().add(&fact, at).then_some(StoreEffect::Recorded(fact))
@@ -40,6 +41,7 @@ impl<W> BindCache<W> {
 
     /// Records that this name and the account's DN belong to the account. The help desk may flush the DN while Alice's
     /// phone binds as `alice@corp.example`, and the flush must reach the failures under both.
+    #[must_use = "effects must be published"]
     pub(crate) fn link_names(&self, name: NameKey, state: &AccountState, now: Tick) -> Vec<StoreEffect> {
         let record_key = RecordKey::Account(state.account);
         let is_new = |name: &NameKey| self.records.read().of_name(*name).is_none_or(|(known, _)| known != record_key);
@@ -65,6 +67,7 @@ impl<W> BindCache<W> {
     }
 
     /// Remembers a failure of the account under one more of its names, so that the next refusal needs no read.
+    #[must_use = "effects must be published"]
     pub(crate) fn copy_failure_to_name(
         &self,
         &Credential { name, digest, previous: _, legacy: _ }: &Credential,

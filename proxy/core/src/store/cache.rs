@@ -185,6 +185,7 @@ impl<W> BindCache<W> {
     }
 
     /// Gives the passwords that failed up to this one a new chance, because the account has changed since.
+    #[must_use = "effects must be published"]
     pub fn account_changed(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
         let ttls = self.policy.load().ttls();
         credential

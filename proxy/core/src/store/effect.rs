@@ -11,6 +11,7 @@ use crate::account::PasswordVersion;
 
 /// A change to what [`super::BindCache`] knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use = "the other members learn of a change only if its effect is published"]
 pub enum StoreEffect {
     Learned {
         name: NameKey,

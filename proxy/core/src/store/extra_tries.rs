@@ -26,6 +26,7 @@ const FACTS_PER_BATCH: usize = 4096;
 
 /// The failures that were withdrawn after an outage.
 #[derive(Debug, Default)]
+#[must_use = "effects must be published"]
 pub struct Withdrawn {
     pub failures: usize,
     pub effects: Vec<StoreEffect>,
@@ -41,6 +42,7 @@ impl<W> BindCache<W> {
 
     /// Withdraws the failure of this password if it gets the next extra try. Call it before the bind is looked up.
     #[cold]
+    #[must_use = "effects must be published"]
     pub fn grant_extra_try(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
         let Some(suspicion) = self.suspects.current(now).filter(|it| it.is_try_due(now)) else { return Vec::new() };
         let ttls = self.policy.load().ttls();

@@ -84,6 +84,7 @@ impl Lease {
 }
 
 #[derive(Debug)]
+#[must_use = "it may hold a lease, which must be settled"]
 pub enum Decision {
     /// Send this answer to the client without asking a directory.
     Answer(Arc<Verdict>),

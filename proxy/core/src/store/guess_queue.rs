@@ -58,6 +58,7 @@ pub(crate) struct Place {
 }
 
 /// One queue. No other bind can enter it until this is dropped.
+#[must_use = "dropping it unlocks the queue"]
 pub(crate) struct LockedQueue<'a, W> {
     shard: MutexGuard<'a, QueueShard<W>>,
     key: QueueKey,
@@ -78,6 +79,7 @@ impl<W> GuessQueues<W> {
     }
 
     /// Gives up a place. Returns the bind whose turn has come.
+    #[must_use = "waiters stay parked until they are told"]
     pub(crate) fn leave(&self, place: Place) -> Option<W> {
         let (account, awaited) = place.key;
         let mut shard = self.lock(account, awaited).shard;

@@ -18,6 +18,7 @@ impl<W> BindCache<W> {
     /// Makes both foldings of the name say the same about this password. Call it before a decision; settling calls it
     /// again. Returns what the other members must know.
     #[inline]
+    #[must_use = "effects must be published"]
     pub fn sync_legacy_hashes(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
         let mut effects = Vec::new();
         let Credential { name, digest, previous, legacy: [legacy, previous_legacy] } = *credential;
@@ -41,6 +42,7 @@ impl<W> BindCache<W> {
         }
     }
 
+    #[must_use = "effects must be published"]
     pub(super) fn copy_name_facts(&self, from: Hashes, to: Hashes, now: Tick) -> Option<StoreEffect> {
         let facts = self.shards.lock(&from.0).names.replicated_facts(&from.0)?;
         let copy = translated(&facts, from.1.password(), to);
@@ -51,6 +53,7 @@ impl<W> BindCache<W> {
     }
 
     /// Ends a failure that is voided by a fact about another password, which [`translated`] has to leave out.
+    #[must_use = "effects must be published"]
     pub(super) fn end_voided_failure(&self, from: Hashes, to: Hashes, now: Tick) -> Option<StoreEffect> {
         self.failure_voided_only_by(from, to, now).map(|sent| self.end_failures(&to.0, sent))
     }
@@ -64,6 +67,7 @@ impl<W> BindCache<W> {
         (!counts(from) && counts(to)).then_some(sent)
     }
 
+    #[must_use = "effects must be published"]
     fn copy_failure(&self, from: Hashes, (name, digest): Hashes, now: Tick) -> Option<StoreEffect> {
         let failure = self.failure(&from.0, &from.1, now)?;
         if self.failure(&name, &digest, now).is_some_and(|known| known.stamp >= failure.stamp) {
@@ -72,6 +76,7 @@ impl<W> BindCache<W> {
         self.merge_copy(Fact::Failure(FailureFact { name, digest, ..failure }), now)
     }
 
+    #[must_use = "effects must be published"]
     pub(super) fn merge_copy(&self, fact: Fact, now: Tick) -> Option<StoreEffect> {
         self.merge(&fact, now).changed.then(|| StoreEffect::Derived(Box::new(fact)))
     }

@@ -100,6 +100,7 @@ impl ProvisionalFailures {
 
 impl<W> BindCache<W> {
     /// Ends the failures that `server` has caused without having their accounts, and the distrust that came of them.
+    #[must_use = "effects must be published"]
     pub fn withdraw_failures(
         &self,
         server: &Arc<str>,
@@ -122,6 +123,7 @@ impl<W> BindCache<W> {
         effects
     }
 
+    #[must_use = "effects must be published"]
     fn withdraw_from_record(&self, AccountFact { record_key, event }: &AccountFact) -> Option<StoreEffect> {
         let EventKind::Failed(failed) = event.kind else { return None };
         let presented = PresentedPassword { is_stale: false, ..failed.presented };

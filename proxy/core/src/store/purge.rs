@@ -18,6 +18,7 @@ pub enum FlushScope<'a> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use = "effects must be published"]
 pub struct Flushed {
     /// Number of live entries removed.
     pub removed: usize,
@@ -31,6 +32,7 @@ impl<W> BindCache<W> {
     ///
     /// Unlike a flush, it renews neither the budget nor the allowance of guesses. A stranger can make a write seem to
     /// succeed, as by giving it the message ID of an abandoned search, and would then have no limit.
+    #[must_use = "effects must be published"]
     pub fn password_changed(&self, name: &[u8], now: Tick) -> Vec<StoreEffect> {
         self.purge_name(name, PurgeCause::PasswordChanged, now).effects
     }
@@ -38,6 +40,7 @@ impl<W> BindCache<W> {
     /// Like [`Self::password_changed`], for a request that has really set a password. The account's good passwords end
     /// even if its entry shows no change, or the soft lockout would go on sending the former one although its failure
     /// could lock.
+    #[must_use = "effects must be published"]
     pub fn password_set(&self, name: &[u8], now: Tick) -> Vec<StoreEffect> {
         let mut effects = self.password_changed(name, now);
         let good_under = |name| {
@@ -71,6 +74,7 @@ impl<W> BindCache<W> {
     }
 
     /// Ends one failure at all members. It keeps its level, and the other failures of its name stay.
+    #[must_use = "effects must be published"]
     pub(super) fn withdraw(&self, failure: FailureFact, now: Tick) -> Option<StoreEffect> {
         // The replacement must win against the failure at every member, and lose against the next attempt.
         let stamp = Stamp::from_bits(failure.stamp.bits().saturating_add(1));

@@ -16,6 +16,7 @@ impl<W> BindCache<W> {
     /// Makes what voids this password's failure under one key void it under the other. Call it before a decision. Returns
     /// what the other members must know.
     #[inline]
+    #[must_use = "effects must be published"]
     pub fn align_keys(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
         let Some(previous) = credential.previous else { return Vec::new() };
         let current = (credential.name, credential.digest);
@@ -32,6 +33,7 @@ impl<W> BindCache<W> {
 
     /// Copies a flush or a password change even if this member has no failure that it voids. The owner of the name may have
     /// one, and is sent the recent purges with each question.
+    #[must_use = "effects must be published"]
     fn copy_purge(&self, (from, _): Hashes, (to, _): Hashes, now: Tick) -> Option<StoreEffect> {
         let flushed_at = self.shards.lock(&from).names.replicated_facts(&from)?.flushed_at()?;
         if Some(flushed_at) <= self.shards.purged_at(&to) {

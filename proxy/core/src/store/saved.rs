@@ -103,6 +103,7 @@ impl<W> BindCache<W> {
     }
 
     /// Merges saved facts into the store of a process with this `role`. Returns those that were new to it.
+    #[must_use = "a member must push the new facts to the others"]
     pub fn restore(&self, restorable: Restorable, role: Role, now: Tick) -> Vec<Fact> {
         let (max_ttl, max_clock_skew) = {
             let policy = self.policy.load();

@@ -75,6 +75,7 @@ impl<W> BindCache<W> {
         Settled { class: Some(class), conclusion, released, effects }
     }
 
+    #[must_use = "effects must be published"]
     fn learn_right(
         &self,
         lease: &Lease,
@@ -119,6 +120,7 @@ impl<W> BindCache<W> {
         effects
     }
 
+    #[must_use = "effects must be published"]
     fn learn_wrong(
         &self,
         lease: &Lease,

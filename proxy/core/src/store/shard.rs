@@ -22,6 +22,7 @@ pub(super) const SWEEP_SLOTS_PER_LOCK: usize = 256;
 
 /// The result of merging a fact from a peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[must_use = "its effects must be counted, and a newer fact sent back"]
 pub struct Merged {
     /// Whether the fact was new to this node.
     pub changed: bool,
@@ -100,6 +101,7 @@ impl<W> Shard<W> {
     }
 
     /// Releases the waiters of `lease` with the directory's rejection.
+    #[must_use = "waiters stay parked until they are told"]
     pub(super) fn release(&mut self, lease: &Lease, verdict: &Arc<Verdict>) -> Vec<(W, Release)> {
         let Some(flight) = self.flights.finish(lease) else { return Vec::new() };
         let answer = |(waiter, _)| (waiter, Release::Answer(Arc::clone(verdict)));
@@ -107,6 +109,7 @@ impl<W> Shard<W> {
     }
 
     /// Releases the waiters of `lease` after a success. Each sends its own bind.
+    #[must_use = "waiters stay parked until they are told"]
     pub(super) fn release_to_bind(&mut self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
         let Some(flight) = self.flights.finish(lease) else { return Vec::new() };
         let forward = |(waiter, source)| {
@@ -118,6 +121,7 @@ impl<W> Shard<W> {
 
     /// Continues after a fault of `lease`. If the answer has arrived meanwhile, all waiters get it. Otherwise the next
     /// one forwards its bind.
+    #[must_use = "waiters stay parked until they are told"]
     pub(super) fn fault(&mut self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
         let Some(flight) = self.flights.finish(lease) else { return Vec::new() };
         let Credential { name, digest, previous: _, legacy: _ } = &lease.credential;
@@ -130,6 +134,7 @@ impl<W> Shard<W> {
     }
 
     /// Records that the password of `lease` is wrong.
+    #[must_use = "effects must be published"]
     pub(super) fn learn(
         &mut self,
         lease: &Lease,
@@ -201,6 +206,7 @@ impl<W> Shard<W> {
     }
 
     /// Ends the failures up to the one of `digest`, because the account has changed since. They keep their levels.
+    #[must_use = "effects must be published"]
     pub(super) fn account_changed(
         &mut self,
         name: &NameKey,

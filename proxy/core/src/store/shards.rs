@@ -197,6 +197,7 @@ impl<W> Shards<W> {
     }
 
     /// Releases the binds that wait for an attempt.
+    #[must_use = "waiters stay parked until they are told"]
     pub(super) fn release_waiters(&self, lease: &Lease, conclusion: &Conclusion, now: Tick) -> Vec<(W, Release)> {
         match conclusion {
             Conclusion::Verdict(verdict) => self.lock(&lease.name()).release(lease, verdict),
@@ -206,6 +207,7 @@ impl<W> Shards<W> {
     }
 
     /// Releases waiting binds after a fault. Their answer may have arrived meanwhile, under either hashing key.
+    #[must_use = "waiters stay parked until they are told"]
     fn fault(&self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
         let previous = lease.credential.previous;
         let known = previous.and_then(|(name, digest)| self.lock(&name).entries.peek(&name, &digest, now));

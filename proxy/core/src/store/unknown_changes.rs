@@ -39,6 +39,7 @@ impl UnknownChange {
     }
 
     /// Ends the failures that may be of the new password, if they are at least `age` old.
+    #[must_use = "effects must be published"]
     fn withdraw<W>(&self, cache: &BindCache<W>, age: Duration, now: Tick) -> Vec<StoreEffect> {
         let mut failures = cache.shards.lock(&self.name).entries.live_facts(&self.name, now);
         failures.retain(|failure| now.since(failure.stamp.at()) >= age && self.may_set(cache, failure));
@@ -59,6 +60,7 @@ impl UnknownChange {
 
 impl UnknownChanges {
     /// Begins to follow a change, and ends what is remembered against its password.
+    #[must_use = "effects must be published"]
     pub fn add<W>(&mut self, cache: &BindCache<W>, change: UnknownChange, now: Tick) -> Vec<StoreEffect> {
         self.0.retain(|(other, _)| *other != change);
         if self.0.len() >= MAX_CHANGES {
@@ -70,6 +72,7 @@ impl UnknownChanges {
 
     /// Ends the failures of the new passwords within `firstTTLSeconds`, at whichever member they were learned. `interval`
     /// is the time until the next call.
+    #[must_use = "effects must be published"]
     pub fn sweep<W>(&mut self, cache: &BindCache<W>, interval: Duration, now: Tick) -> Vec<StoreEffect> {
         self.0.retain(|(_, since)| now.since(*since) < FOLLOW_TIME);
         let age = cache.policy.load().first_ttl.saturating_sub(interval);

@@ -83,7 +83,7 @@ fn name_facts_are_bounded_and_evicted_ones_still_void_failures() {
     let mut world = World::with_capacity(64);
     let late = world.lead("cn=a", "p");
     world.tick();
-    world.cache.password_changed(b"cn=a", world.now);
+    let _ = world.cache.password_changed(b"cn=a", world.now);
     for number in 0..1000 {
         world.succeed(&format!("cn={number}"), "p");
     }
@@ -157,7 +157,7 @@ fn a_store_without_room_still_lets_identical_attempts_wait() {
     assert_eq!(settled.released.len(), 1);
     assert_eq!(world.fail("cn=a", "p"), AnsweredBy::Upstream);
     world.succeed("cn=a", "p");
-    world.cache.password_changed(b"cn=a", world.now);
+    let _ = world.cache.password_changed(b"cn=a", world.now);
     assert_eq!(world.cache.stats().names, 0);
 }
 
@@ -194,7 +194,7 @@ fn too_many_different_answers_lose_their_text_and_too_long_ones_are_not_kept() {
     assert_eq!(reason(&mut world, "cn=x", "no 5"), None);
     assert_eq!(reason(&mut world, "cn=y", &"long".repeat(2000)), Some(NotRecorded::TooLarge));
     assert_eq!(world.cache.stats().verdicts, 1025);
-    world.cache.flush(bindproxy_core::store::FlushScope::All, world.now);
+    let _ = world.cache.flush(bindproxy_core::store::FlushScope::All, world.now);
     world.tick();
     assert_eq!(reason(&mut world, "cn=x", "one more"), None);
 }

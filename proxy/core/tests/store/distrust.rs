@@ -31,7 +31,7 @@ fn the_short_ttl_also_follows_a_failed_good_password_or_a_change() {
     world.succeed("cn=a", "old");
     world.fail("cn=a", "old");
     assert_eq!(world.ttl_after_failure("cn=a", "new"), FIRST_TTL);
-    world.cache.password_changed(b"cn=b", world.now);
+    let _ = world.cache.password_changed(b"cn=b", world.now);
     assert_eq!(world.ttl_after_failure("cn=b", "new"), FIRST_TTL);
     world.pass(TTL);
     assert_eq!(["cn=a", "cn=b"].map(|name| world.ttl_after_failure(name, "another")), [TTL, TTL]);

@@ -26,7 +26,7 @@ impl Site {
         let World { cache, now, .. } = &self.members[from];
         for fact in effects.iter().filter_map(|effect| cache.fact_of(effect, *now)) {
             for (_, other) in self.members.iter().enumerate().filter(|(number, _)| *number != from) {
-                other.cache.merge(&fact, *now);
+                let _ = other.cache.merge(&fact, *now);
             }
         }
     }
@@ -72,7 +72,7 @@ impl Site {
             let now = member.now;
             let saved = member.cache.save(Role::Member, || (now, now));
             member.cache = World::new().cache;
-            member.cache.restore(saved.into_restorable(now, now), Role::Member, now);
+            let _ = member.cache.restore(saved.into_restorable(now, now), Role::Member, now);
             member.cache.resume_suspicion(now);
         }
     }

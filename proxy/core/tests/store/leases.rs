@@ -148,7 +148,7 @@ fn after_a_purge_and_a_fault_the_waiters_join_the_newer_attempt() {
     let before = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
     world.tick();
-    world.cache.password_changed(b"cn=a", world.now);
+    let _ = world.cache.password_changed(b"cn=a", world.now);
     world.tick();
     let after = world.lead("cn=a", "p");
     assert!(world.fault(before).released.is_empty(), "no second attempt beside the one in flight");
@@ -161,7 +161,7 @@ fn after_a_purge_and_a_fault_the_waiters_get_a_failure_that_was_cached_meanwhile
     let before = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
     world.tick();
-    world.cache.password_changed(b"cn=a", world.now);
+    let _ = world.cache.password_changed(b"cn=a", world.now);
     world.fail("cn=a", "p");
     assert_eq!(released(world.fault(before)).0, [1]);
 }
@@ -175,7 +175,7 @@ fn two_attempts_released_by_a_purge_count_as_one_failure() {
     }
     let (_, solo) = released(world.answer(lease, 0, ""));
     world.tick();
-    world.cache.password_changed(b"cn=a", world.now);
+    let _ = world.cache.password_changed(b"cn=a", world.now);
     world.tick();
     let newer = world.lead("cn=a", "p");
     world.tick();

@@ -22,13 +22,13 @@ fn of_a7f345f() -> World {
 fn copy(from: &World, to: &mut World) {
     to.now = to.now.max(from.now);
     for fact in from.cache.export(0, 1_000, from.now).facts {
-        to.cache.merge(&fact, to.now);
+        let _ = to.cache.merge(&fact, to.now);
     }
 }
 
 fn is_last_good(world: &World, name: &str, password: &str) -> bool {
     let credential = world.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
-    world.cache.sync_legacy_hashes(&credential, world.now);
+    let _ = world.cache.sync_legacy_hashes(&credential, world.now);
     world.cache.shards().is_last_good(&credential)
 }
 
@@ -56,7 +56,7 @@ fn a_purge_at_one_release_voids_failures_at_the_other() {
         |world, name| {
             let credential = world.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), b"next");
             assert_eq!(world.cache.account_changed(&credential, world.now).len(), 1);
-            world.cache.sync_legacy_hashes(&credential, world.now);
+            let _ = world.cache.sync_legacy_hashes(&credential, world.now);
         },
     ];
     for (name, purge) in NAMES.into_iter().flat_map(|name| purges.map(|purge| (name, purge))) {
@@ -78,7 +78,7 @@ fn a_purge_at_one_release_voids_failures_at_the_other() {
 fn a_change_under_another_spelling_ends_the_copy_too() {
     let mut world = World::new();
     world.fail("cn=ÖZLEM ÜNAL", "next");
-    world.cache.password_changed("cn=Özlem Ünal".as_bytes(), world.now);
+    let _ = world.cache.password_changed("cn=Özlem Ünal".as_bytes(), world.now);
     assert_eq!(world.succeed("cn=ÖZLEM ÜNAL", "next"), AnsweredBy::Upstream);
 }
 

@@ -234,15 +234,15 @@ impl Run {
             Step::PasswordChanged { name } => {
                 self.model.forget(name, now);
                 self.model.last_good.remove(&name);
-                self.world.cache.password_changed(text(name).as_bytes(), self.world.now);
+                let _ = self.world.cache.password_changed(text(name).as_bytes(), self.world.now);
             }
             Step::Flush { name } => {
                 self.model.forget(name, now);
-                self.world.cache.flush(FlushScope::Name(text(name).as_bytes()), self.world.now);
+                let _ = self.world.cache.flush(FlushScope::Name(text(name).as_bytes()), self.world.now);
             }
             Step::FlushAll => {
                 (0..2).for_each(|name| self.model.forget(name, now));
-                self.world.cache.flush(FlushScope::All, self.world.now);
+                let _ = self.world.cache.flush(FlushScope::All, self.world.now);
             }
             Step::Sweep => {
                 self.model.sweep(now);

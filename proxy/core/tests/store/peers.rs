@@ -336,11 +336,11 @@ fn a_purge_reaches_ahead_by_what_clocks_may_differ() {
         digest: credential.digest,
         ..peer_failure(1, Tick(world.now.0 + by))
     };
-    world.cache.password_changed(b"cn=a", world.now);
+    let _ = world.cache.password_changed(b"cn=a", world.now);
     assert!(!world.cache.merge(&Fact::Failure(ahead(10)), world.now).changed);
     assert!(world.cache.merge(&Fact::Failure(ahead(11)), world.now).changed);
     // A flush voids a stored failure however far ahead its stamp is.
-    world.cache.flush(FlushScope::Name(b"cn=a"), world.now);
+    let _ = world.cache.flush(FlushScope::Name(b"cn=a"), world.now);
     assert!(!world.cache.merge(&Fact::Failure(ahead(11)), world.now).changed);
 }
 
@@ -349,7 +349,7 @@ fn a_clock_jump_drops_failures_and_moves_purges_by_its_size() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.succeed("cn=b", "good");
-    world.cache.password_changed(b"cn=c", world.now);
+    let _ = world.cache.password_changed(b"cn=c", world.now);
     let lease = world.lead("cn=a", "q");
     let written_at = world.now;
     world.pass(1_000_000);

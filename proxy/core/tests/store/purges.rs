@@ -30,7 +30,7 @@ fn a_password_change_lets_everything_through_and_forgets_levels() {
 fn after_a_password_change_the_old_password_is_wrong_like_any_other() {
     let mut world = World::new();
     world.succeed("cn=a", "old");
-    world.cache.password_changed(b"cn=a", world.now);
+    let _ = world.cache.password_changed(b"cn=a", world.now);
     assert_eq!(world.ttl_after_failure("cn=a", "old"), TTL);
 }
 
@@ -61,7 +61,7 @@ fn nobody_joins_an_attempt_from_before_a_purge() {
     let before = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
     world.tick();
-    world.cache.password_changed(b"cn=a", world.now);
+    let _ = world.cache.password_changed(b"cn=a", world.now);
     world.tick();
     let after = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -77,7 +77,7 @@ fn a_success_from_before_a_password_change_does_not_make_its_password_good() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "old");
     world.tick();
-    world.cache.password_changed(b"cn=a", world.now);
+    let _ = world.cache.password_changed(b"cn=a", world.now);
     world.tick();
     let _ = world.answer(lease, 0, "");
     assert_eq!(world.ttl_after_failure("cn=a", "old"), TTL, "not the last good one");

@@ -42,7 +42,7 @@ fn a_success_and_a_purge_apply_under_both_keys() {
     world.pass(TTL);
     world.succeed("cn=a", "p");
     assert_eq!(world.succeed("cn=a", "p"), AnsweredBy::Upstream);
-    world.cache.password_changed(b"cn=b", world.now);
+    let _ = world.cache.password_changed(b"cn=b", world.now);
     assert_eq!(world.ttl_after_failure("cn=b", "p"), TTL);
 }
 
@@ -138,7 +138,7 @@ fn what_voids_a_failure_under_the_old_key_voids_it_under_the_new_one() {
 #[test]
 fn a_purge_under_the_old_key_is_told_under_the_new_one_once() {
     let mut world = World::new();
-    world.cache.password_changed(b"cn=a", world.now);
+    let _ = world.cache.password_changed(b"cn=a", world.now);
     world.cache.set_policy(rotated());
     world.pass(FIRST_TTL);
     let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");

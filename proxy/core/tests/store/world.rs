@@ -95,8 +95,8 @@ impl World {
 
     pub(crate) fn decide_in(&mut self, version: LdapVersion, name: &str, password: &str, source: Source) -> Decision {
         let credential = self.cache.hasher().credential(version, name.as_bytes(), password.as_bytes());
-        self.cache.sync_legacy_hashes(&credential, self.now);
-        self.cache.align_keys(&credential, self.now);
+        let _ = self.cache.sync_legacy_hashes(&credential, self.now);
+        let _ = self.cache.align_keys(&credential, self.now);
         let waiter = self.waiters + 1;
         let decision = self.cache.decide(&credential, source, self.now, || waiter);
         if matches!(decision, Decision::Wait) {

@@ -44,6 +44,7 @@ pub(in crate::cluster) async fn run(mesh: Rc<Mesh>, listener: TcpListener) {
 }
 
 /// A greeting that counts as under way until this is dropped.
+#[must_use = "dropping it ends the greeting"]
 struct Greeting {
     mesh: Rc<Mesh>,
     id: GreetingId,

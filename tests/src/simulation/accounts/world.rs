@@ -377,7 +377,7 @@ impl World {
             self.members.iter().flat_map(|member| member.cache.export(0, usize::MAX, now).facts).collect();
         for fact in &all {
             self.members.iter().for_each(|member| {
-                member.cache.merge(fact, now);
+                let _ = member.cache.merge(fact, now);
             });
         }
     }

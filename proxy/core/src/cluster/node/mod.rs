@@ -104,6 +104,7 @@ impl Node {
     }
 
     /// Processes one event. `now` is cluster time. Call [`Self::flush`] after the last event of a batch.
+    #[must_use = "effects must be performed"]
     pub fn handle<S>(
         &mut self,
         cache: &BindCache<Waiter<S>>,
@@ -140,6 +141,7 @@ impl Node {
     }
 
     /// Sends the facts that were collected since the last flush.
+    #[must_use = "effects must be performed"]
     pub fn flush<S>(&mut self, cache: &BindCache<Waiter<S>>, now: Tick) -> Vec<NodeEffect<S>> {
         let mut step = NodeStep { cache, now, effects: Vec::new() };
         self.flush_outbox(&mut step);

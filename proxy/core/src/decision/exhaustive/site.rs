@@ -372,7 +372,7 @@ impl ModelSite {
     fn publish(&self, from: usize, effects: &[StoreEffect]) {
         for (_, other) in self.members.iter().enumerate().filter(|(number, _)| *number != from) {
             for fact in effects.iter().filter_map(|effect| self.members[from].cache.fact_of(effect, self.now)) {
-                other.cache.merge(&fact, self.now);
+                let _ = other.cache.merge(&fact, self.now);
             }
         }
     }

@@ -168,6 +168,7 @@ struct FlowContext<'a, D: Driver> {
 }
 
 /// The result of the first lookup.
+#[must_use = "an open flow must reach its last step, or be abandoned"]
 pub enum FirstLookup<Ticket> {
     /// The same password has failed for this name, and this was the answer.
     Remembered(Arc<Verdict>),

@@ -105,6 +105,7 @@ pub(super) fn wrong_password<W>(cache: &BindCache<W>, credential: &Credential, k
 ///
 /// Only this member counts the hits, and a flush deletes them. Without the mark, the phone's old password would be new
 /// again after a flush, and take the attempt that the help desk meant for Alice.
+#[must_use = "effects must be published"]
 pub(super) fn mark_stale_if_from_device<W>(
     cache: &BindCache<W>,
     credential: &Credential,

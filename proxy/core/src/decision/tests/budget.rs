@@ -396,7 +396,7 @@ fn a_name_without_an_account_gets_an_attempt_from_a_flush_and_from_no_other_purg
     site.right = "nothing";
     site.sends(OWNER, "right");
     site.wait(1.0);
-    site.cache.end_failures(&site.cache.hasher().name_key(b"a"), site.now);
+    let _ = site.cache.end_failures(&site.cache.hasher().name_key(b"a"), site.now);
     assert!(site.cache.shards().purged_at(&site.cache.hasher().name_key(b"a")).is_some());
     site.unlock();
     assert_eq!(site.scattered_guesses(), 3);

@@ -86,7 +86,7 @@ fn a_reset_through_the_proxy_gives_an_attempt_as_the_forecast_says() {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::with_good_password(OpenLdap) };
     assert!(site.sends(1, "forgotten") && site.sends(1, "forgotten too"));
     site.change("new");
-    site.cache.password_set(b"a", site.now);
+    let _ = site.cache.password_set(b"a", site.now);
     site.wait(1.0);
     assert!(site.sends(2, "right"));
     assert_eq!(site.forecast().unknown.now, Ruling::Send);
@@ -97,7 +97,7 @@ fn a_reset_through_the_proxy_gives_an_attempt_as_the_forecast_says() {
 fn a_flush_of_everything_gives_no_attempt() {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::with_good_password(OpenLdap) };
     assert_eq!(site.scattered_guesses(), 3);
-    site.cache.flush(FlushScope::All, site.now);
+    let _ = site.cache.flush(FlushScope::All, site.now);
     assert_ne!(site.forecast().unknown.now, Ruling::Send);
     assert_eq!(site.scattered_guesses(), 0);
 }
@@ -107,7 +107,7 @@ fn writes_give_no_attempt_whose_failure_would_lock() {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::with_good_password(OpenLdap) };
     for source in 1..10 {
         site.wait(1.0);
-        site.cache.password_changed(b"a", site.now);
+        let _ = site.cache.password_changed(b"a", site.now);
         site.wait(1.0);
         let is_forecast = site.forecast().unknown.now == Ruling::Send;
         assert_eq!(site.guess(source).ends_with("send"), is_forecast);

@@ -165,7 +165,7 @@ fn after_a_change_earlier_guesses_count_again() {
         |site| {
             site.right = "new";
             site.wait(0.01);
-            site.cache.password_set(b"a", site.now);
+            let _ = site.cache.password_set(b"a", site.now);
         },
     ];
     for change in changes {
@@ -191,11 +191,11 @@ fn members_that_do_not_know_the_count_leave_it_out_of_their_comparison() {
     let earlier_release = BindCache::<()>::new(100, fixture::policy());
     for fact in site.cache.export(0, 1_000, site.now).facts {
         let Fact::Account(AccountFact { event: AccountEvent { kind, .. }, .. }) = fact else {
-            earlier_release.merge(&fact, site.now);
+            let _ = earlier_release.merge(&fact, site.now);
             continue;
         };
         if !matches!(kind, EventKind::Guesses(_) | EventKind::PreventedLock(_) | EventKind::GuessingSource(_)) {
-            earlier_release.merge(&fact, site.now);
+            let _ = earlier_release.merge(&fact, site.now);
         }
     }
     for has_guess_limit in [false, true] {

@@ -117,7 +117,7 @@ fn the_owner_is_back_after_a_flush_a_change_the_lock_time_or_a_reload_without_a_
 fn a_stop_outlasts_an_unlock_a_flush_of_everything_and_most_of_the_lock_time() {
     let mut site = stopped_at_mail();
     site.unlock();
-    site.cache.flush(FlushScope::All, site.now);
+    let _ = site.cache.flush(FlushScope::All, site.now);
     site.wait(595.0);
     assert!(!site.sends(MAIL, "right"));
 }

@@ -153,7 +153,11 @@ fn a_flush_frees_a_stale_password_only_if_it_clearly_follows_the_last_failure_an
         let before = site.now.next();
         assert!(!site.sends(OWNER, "right"));
         let (account, unseen) = (RecordKey::Account(site.state.account), site.state.password_version);
-        site.cache.add_event(account, EventKind::ChangedUnseen(unseen), if is_same_moment { site.now } else { before });
+        let _ = site.cache.add_event(
+            account,
+            EventKind::ChangedUnseen(unseen),
+            if is_same_moment { site.now } else { before },
+        );
         site.flush();
         assert_eq!(site.sends(OWNER, "right"), is_sent, "{is_same_moment}");
     }
@@ -168,7 +172,7 @@ fn a_new_password_that_was_held_back_before_the_last_login_does_not_wait_for_the
             PresentedPassword { password: PasswordTag(7), source: SourceTag(7), version: None, is_stale: false };
         let (held, at) =
             (EventKind::HeldBack { presented, tries: 2 }, if is_after_login { login.next() } else { login });
-        site.cache.add_event(RecordKey::Account(site.state.account), held, at);
+        let _ = site.cache.add_event(RecordKey::Account(site.state.account), held, at);
         site.flush();
         assert_eq!(site.sends(OWNER, "right"), is_sent, "{is_after_login}");
     }

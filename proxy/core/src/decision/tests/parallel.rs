@@ -84,7 +84,7 @@ fn a_bind_that_has_waited_through_a_change_of_the_key_meets_those_under_the_new_
         let site = &mut plain();
         let mut early = Bind::begin(site, "foreign", "old");
         // A flush keeps the next bind from waiting for this one.
-        site.cache.flush(FlushScope::Name(b"foreign"), site.now);
+        let _ = site.cache.flush(FlushScope::Name(b"foreign"), site.now);
         change_key(site);
         let mut late = Bind::begin(site, "foreign", "old");
         late.tell(site, StepResult::OwnerAnswered(OwnerAnswer::Go));

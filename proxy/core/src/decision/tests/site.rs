@@ -156,7 +156,7 @@ impl Site {
 
     pub(super) fn flush(&mut self) {
         self.wait(0.01);
-        self.cache.flush(FlushScope::Name(b"a"), self.now);
+        let _ = self.cache.flush(FlushScope::Name(b"a"), self.now);
     }
 
     pub(super) fn record(&self) -> Arc<Record> {

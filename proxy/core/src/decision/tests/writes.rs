@@ -16,12 +16,12 @@ type Write = fn(&mut Site);
 /// An unlock or a rename, and a new password. The directory changes nothing.
 const WRITES: [Write; 2] = [unlock, |site| {
     site.wait(0.01);
-    site.cache.password_set(b"a", site.now);
+    let _ = site.cache.password_set(b"a", site.now);
 }];
 
 fn unlock(site: &mut Site) {
     site.wait(0.01);
-    site.cache.password_changed(b"a", site.now);
+    let _ = site.cache.password_changed(b"a", site.now);
 }
 
 fn without_account(found: Found) -> Site {
@@ -35,7 +35,7 @@ fn without_account(found: Found) -> Site {
 fn restore(site: &mut Site, earlier: &BindCache<()>) {
     site.wait(1.0);
     let saved = earlier.save(Role::Member, || (site.now, site.now));
-    site.cache.restore(saved.into_restorable(site.now, site.now), Role::Member, site.now);
+    let _ = site.cache.restore(saved.into_restorable(site.now, site.now), Role::Member, site.now);
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn a_state_file_takes_the_flush_of_a_new_member_for_one_and_its_write_for_none()
         let earlier = std::mem::replace(&mut site.cache, BindCache::new(100, fixture::policy()));
         unlock(&mut site);
         if is_flush {
-            site.cache.flush(FlushScope::Name(b"a"), site.now);
+            let _ = site.cache.flush(FlushScope::Name(b"a"), site.now);
         }
         restore(&mut site, &earlier);
         assert_eq!(site.sends(MAIL, "right"), is_flush);

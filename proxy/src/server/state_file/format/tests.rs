@@ -160,7 +160,7 @@ fn the_files_of_all_releases_keep_the_passwords_of_names_in_each_script() {
             let login = |password: &str| {
                 let name = format!("uid={user},ou=people,dc=example,dc=org");
                 let login = cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
-                cache.sync_legacy_hashes(&login, now);
+                let _ = cache.sync_legacy_hashes(&login, now);
                 login
             };
             assert!(cache.shards().is_last_good(&login("right")), "{user}");

@@ -43,7 +43,7 @@ fn a_member_that_learns_of_a_purge_while_it_waits_does_not_take_the_verdict_from
     assert_eq!(network.permits(2), [(8, Permission::Waiting)]);
 
     // The owner has not heard of this flush when the first attempt ends.
-    network.pods[2].cache.flush(FlushScope::All, network.pods[2].now);
+    let _ = network.pods[2].cache.flush(FlushScope::All, network.pods[2].now);
     let conclusion = Conclusion::Verdict(Arc::new(verdict(49, b"")));
     network.handle(1, NodeEvent::Concluded { ask: AskId(7), conclusion });
     network.run();

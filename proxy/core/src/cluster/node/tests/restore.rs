@@ -37,7 +37,7 @@ fn no_setting_of_the_hosts_clock_gets_a_restored_failure_past_a_flush() {
         network.fails(0, "cn=bob", "old");
         let saved = network.file_of(0, Role::Member);
         network.beat(1);
-        network.pods[0].cache.flush(FlushScope::Name(b"cn=alice"), network.pods[0].now);
+        let _ = network.pods[0].cache.flush(FlushScope::Name(b"cn=alice"), network.pods[0].now);
         network.beat(60);
         let before = network.pods[0].now;
         let restarted = network.join_with(saved, Tick(before.0.saturating_add_signed(set_by)));
