@@ -63,7 +63,7 @@ pub enum OwnerAnswer {
     /// Ask the directory.
     Go,
     /// Answer with the verdict of an identical attempt.
-    Answer(Arc<Verdict>),
+    Verdict(Arc<Verdict>),
     /// Refuse the bind, because `Strict` does not allow it without an owner.
     Busy,
     /// Refuse the bind, because an identical attempt exceeded the request timeout.
@@ -101,7 +101,7 @@ impl AskOwner {
                 AskOwnerStep::Await
             }
             Permission::Granted | Permission::Free => AskOwnerStep::Decided(OwnerAnswer::Go, result),
-            Permission::Verdict(verdict) => AskOwnerStep::Decided(OwnerAnswer::Answer(verdict), LeaseResult::Verdict),
+            Permission::Verdict(verdict) => AskOwnerStep::Decided(OwnerAnswer::Verdict(verdict), LeaseResult::Verdict),
             // The owner went away while this attempt waited. All attempts that waited there ask the next owner, which
             // lets one of them continue.
             Permission::AskAgain | Permission::Unable if self.told_to_wait => self.start_over(now),

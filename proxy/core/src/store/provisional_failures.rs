@@ -30,8 +30,8 @@ pub struct ProvisionalFailure {
     in_record: Option<Box<AccountFact>>,
 }
 
-/// The provisional failures of one server. It is a list, because any client can fill it with unknown names and a map would
-/// take several times the memory.
+/// The provisional failures of one server. It is a list, because any client can fill it with unknown names and a map
+/// would take several times the memory.
 #[derive(Debug, Default)]
 pub struct ProvisionalFailures(Vec<ProvisionalFailure>);
 

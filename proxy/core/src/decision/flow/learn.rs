@@ -95,8 +95,8 @@ impl<D: Driver> FlowContext<'_, D> {
     fn refused<'r>(&self, sent: &'r Forwarded, after: &'r Read) -> Option<Refused<'r>> {
         let before = sent.before.as_ref().filter(|before| before.server == after.server).and_then(|it| it.state());
         let (record_key, after) = (after.record_key(self.flow.credential.name)?, after.state()?);
-        let (record, password) =
-            (self.cache.record(record_key), self.cache.hasher().password_tags(record_key, self.secret()));
+        let record = self.cache.record(record_key);
+        let password = self.cache.hasher().password_tags(record_key, self.secret());
         let was_right = match record.good_password(password) {
             Some(right) => WasRight::Yes(right.version),
             None if self.flow.admission.is_last_good && record.failure(password).is_none() => WasRight::Yes(None),

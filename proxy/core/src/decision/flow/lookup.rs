@@ -224,7 +224,7 @@ impl<D: Driver> FlowContext<'_, D> {
     pub(super) fn on_owner_answered(&mut self, answer: OwnerAnswer) -> Step<D::Ticket> {
         match answer {
             OwnerAnswer::Go => self.refuse_if_failed_meanwhile().unwrap_or_else(|| self.after_waiting()),
-            OwnerAnswer::Answer(verdict) => self.refuse(verdict, RefusalReason::Coalesced),
+            OwnerAnswer::Verdict(verdict) => self.refuse(verdict, RefusalReason::Coalesced),
             OwnerAnswer::Busy => self.fail_after_wait(FlowError::OwnerUnreachable),
             OwnerAnswer::TimedOut => self.fail_after_wait(FlowError::TimedOut),
         }

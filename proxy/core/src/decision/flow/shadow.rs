@@ -2,7 +2,7 @@
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shadow {
-    /// The bind is not in shadow mode, or has not been looked up yet.
+    /// The bind is not in shadow mode.
     Off,
     WouldForward,
     /// The cache had an answer for this password under this name.

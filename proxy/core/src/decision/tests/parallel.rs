@@ -64,7 +64,7 @@ fn a_bind_ends_if_the_owner_of_its_name_has_the_verdict_or_cannot_be_reached() {
         let site = &mut plain();
         Bind::begin(site, "foreign", "old").tell(site, StepResult::OwnerAnswered(answer)).clone()
     };
-    assert!(is_coalesced(&answered(OwnerAnswer::Answer(Arc::new(Verdict::invalid_credentials())))));
+    assert!(is_coalesced(&answered(OwnerAnswer::Verdict(Arc::new(Verdict::invalid_credentials())))));
     assert!(matches!(answered(OwnerAnswer::Busy), Step::Fail(FlowError::OwnerUnreachable)));
     assert!(matches!(answered(OwnerAnswer::TimedOut), Step::Fail(FlowError::TimedOut)));
 }

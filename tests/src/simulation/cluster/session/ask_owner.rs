@@ -93,7 +93,7 @@ impl World {
             }
             AskOwnerStep::Decided(answer, result) => {
                 self.report.unleased += u64::from(result == LeaseResult::Unleased);
-                self.report.waited_elsewhere += u64::from(matches!(answer, OwnerAnswer::Answer(_)));
+                self.report.waited_elsewhere += u64::from(matches!(answer, OwnerAnswer::Verdict(_)));
                 self.advance(slot, asking.session, StepResult::OwnerAnswered(answer))
             }
         }
