@@ -18,12 +18,13 @@ use super::lease::NoLease;
 use crate::cluster::peers::{ClusterReport, Peers as _};
 
 /// Holds a lock on an account until it is dropped.
+#[must_use = "dropping it releases the lock"]
 pub struct AccountGuard {
     _lease: Attempt,
 }
 
 impl Gate {
-    /// Performs [`super::Step::Lock`].
+    /// Performs [`Step::Lock`](bindproxy_core::decision::step::Step::Lock).
     pub async fn lock_account(
         self: &Arc<Self>,
         lock: AccountLock,

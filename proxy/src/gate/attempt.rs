@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::decision::Accounts;
-use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, Permit};
+use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, OwnerAnswer};
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
-use bindproxy_core::decision::step::{self, Driver, Output, Protection, Request, SprayCheck, StepResult};
-use bindproxy_core::store::{BindCache, Credential, DoubtfulFailure, Release, Source, Verdict};
+use bindproxy_core::decision::step::{Driver, Output, Protection, Request, SprayCheck, Step, StepResult};
+use bindproxy_core::store::{BindCache, Credential, ProvisionalFailure, Release, Source, Verdict};
 use bindproxy_core::time::{ProcessTick, Tick};
 use tokio::sync::oneshot;
 
@@ -17,7 +17,6 @@ use crate::cluster::waiter::Waiter;
 
 /// Receives the verdict of an equal bind, or the lease if that bind ended without one.
 pub type Ticket = oneshot::Receiver<Release>;
-pub type Step = step::Step<Ticket>;
 
 /// A bind at the gate, at one moment.
 pub struct Presented<'a> {
@@ -31,6 +30,7 @@ pub struct Presented<'a> {
 ///
 /// Dropping it before its last step (after a panic, or at shutdown) counts as a transport error, so that the next
 /// waiting bind gets the lease, here and at the member that owns the name.
+#[must_use = "dropping it abandons the bind"]
 pub struct Attempt {
     gate: Arc<Gate>,
     pub flow: Box<Flow>,
@@ -41,13 +41,14 @@ pub struct Attempt {
 }
 
 /// What the store says about a bind at first sight.
+#[must_use = "dropping an open attempt abandons the bind"]
 pub enum Lookup {
     /// The same password has failed for this name, and this was the answer.
     Remembered(Arc<Verdict>),
     /// The limit on guessing has stopped the source, which gets this answer whatever its password is.
     Stopped(Arc<Verdict>),
     /// The attempt, with its first step.
-    Open(Attempt, Step),
+    Open(Attempt, Step<Ticket>),
 }
 
 impl Driver for Presented<'_> {
@@ -89,7 +90,6 @@ impl Driver for Presented<'_> {
 }
 
 impl Presented<'_> {
-    #[must_use]
     pub fn begin(&self, credential: &Credential, source: Source, protection: Protection) -> Lookup {
         let mut out = Output::default();
         match Flow::begin(self, credential, source, protection, &mut out) {
@@ -110,19 +110,25 @@ impl Presented<'_> {
 impl Attempt {
     /// Returns the next step, and the failure if the directory has refused the password without showing that it has the
     /// account.
-    pub fn advance(&mut self, presented: &Presented<'_>, happened: StepResult) -> (Step, Option<DoubtfulFailure>) {
+    pub fn advance(
+        &mut self,
+        presented: &Presented<'_>,
+        happened: StepResult,
+    ) -> (Step<Ticket>, Option<ProvisionalFailure>) {
         let mut out = Output::default();
         self.step_began = presented.now;
         let step = self.flow.advance(presented, happened, &mut out);
-        let doubtful = DoubtfulFailure::among(&out.effects);
+        let provisional = ProvisionalFailure::among(&out.effects);
         self.pass_on(out);
-        (step, doubtful)
+        (step, provisional)
     }
 
     /// Performs [`Step::AskOwner`], for up to `limit`.
     pub async fn ask_owner(&mut self, limit: Duration) -> StepResult {
         let Self { gate, flow, step_began: _, report } = self;
-        let (clock, Some(cluster)) = (gate.clock, gate.cluster()) else { return StepResult::OwnerAnswered(Permit::Go) };
+        let (clock, Some(cluster)) = (gate.clock, gate.cluster()) else {
+            return StepResult::OwnerAnswered(OwnerAnswer::Go);
+        };
         let mut rules = AskOwner::new(cluster.is_strict(), clock.now(), limit);
         let mut question = cluster.ask(flow.credential());
         let mut next = AskOwnerStep::Await;
@@ -148,17 +154,17 @@ impl Attempt {
                         }
                     }
                 }
-                AskOwnerStep::Decided(permit, result) => {
+                AskOwnerStep::Decided(answer, result) => {
                     gate.metrics.cluster().lease(result);
-                    return StepResult::OwnerAnswered(permit);
+                    return StepResult::OwnerAnswered(answer);
                 }
             };
         }
     }
 
-    fn pass_on(&mut self, Output { settlement, effects, released, conclusion }: Output<Waiter>) {
-        if let Some(settlement) = settlement {
-            self.gate.count_settlement(self.flow.credential().name, &settlement);
+    fn pass_on(&mut self, Output { outcome, effects, released, conclusion }: Output<Waiter>) {
+        if let Some(outcome) = outcome {
+            self.gate.count_outcome(self.flow.credential().name, &outcome);
         }
         self.gate.publish(effects);
         self.gate.release(released);

@@ -9,6 +9,7 @@
 
 mod account_lock;
 mod attempt;
+mod bind_outcome;
 mod effects;
 mod failure_stats;
 mod hashing_keys;
@@ -16,7 +17,6 @@ mod lease;
 mod login_slots;
 mod password_change;
 mod reader_account;
-mod settlement;
 mod spraying;
 mod stops;
 
@@ -34,7 +34,7 @@ use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
 pub use self::account_lock::AccountGuard;
-pub use self::attempt::{Attempt, Lookup, Presented, Step, await_equal};
+pub use self::attempt::{Attempt, Lookup, Presented, Ticket, await_equal};
 use self::failure_stats::FailureStats;
 pub use self::failure_stats::MAX_EVENTS;
 pub use self::login_slots::{LoginSlots, SlotGuard, SlotRequest, await_slot};
@@ -127,8 +127,7 @@ impl Gate {
         self.accounts.record_key_without_read(self.cache(), name)
     }
 
-    /// Begins [`Step::TakeSlot`].
-    #[must_use]
+    /// Begins [`Step::TakeSlot`](bindproxy_core::decision::step::Step::TakeSlot).
     pub fn request_slot(&self, slots: Slots, now: ProcessTick) -> (SlotRequest, LoginRate) {
         self.login_slots.request(slots, now)
     }

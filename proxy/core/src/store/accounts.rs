@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::cache::BindCache;
 use super::effect::StoreEffect;
 use super::fact::{Fact, FailureFact, Stamp};
-use super::key::{Credential, NameKey, PasswordTags};
+use super::key::{Credential, NameKey};
 use super::record::{AccountEvent, AccountFact, EventKind, FailedAttempt, Record, RecordKey};
 use super::rules::VerdictClass;
 use super::verdict::Verdict;
@@ -32,18 +32,8 @@ impl<W> BindCache<W> {
         self.records.read().of_name(name).map(|(record_key, _)| record_key)
     }
 
-    /// Hashes a password for a record.
-    #[must_use]
-    pub fn password_tags(&self, record_key: RecordKey, password: &[u8]) -> PasswordTags {
-        match self.policy.load().keys.password_tags(&record_key.octets(), password) {
-            PasswordTags { current, previous: Some(previous) } if self.hashes_with_previous_key() => {
-                PasswordTags { current: previous, previous: Some(current) }
-            }
-            tags => tags,
-        }
-    }
-
     /// Adds an event to a record. Returns the effect for the other members, unless it was known.
+    #[must_use = "effects must be published"]
     pub fn add_event(&self, record_key: RecordKey, kind: EventKind, at: Tick) -> Option<StoreEffect> {
         let fact = AccountFact { record_key, event: AccountEvent { at, kind } };
         self.records.write().add(&fact, at).then_some(StoreEffect::Recorded(fact))
@@ -51,17 +41,12 @@ impl<W> BindCache<W> {
 
     /// Records that this name and the account's DN belong to the account. The help desk may flush the DN while Alice's
     /// phone binds as `alice@corp.example`, and the flush must reach the failures under both.
+    #[must_use = "effects must be published"]
     pub(crate) fn link_names(&self, name: NameKey, state: &AccountState, now: Tick) -> Vec<StoreEffect> {
         let record_key = RecordKey::Account(state.account);
         let is_new = |name: &NameKey| self.records.read().of_name(*name).is_none_or(|(known, _)| known != record_key);
-        let names = [name, self.name_key(state.dn.as_bytes())].into_iter().filter(is_new);
+        let names = [name, self.hasher().name_key(state.dn.as_bytes())].into_iter().filter(is_new);
         names.filter_map(|name| self.add_event(record_key, EventKind::Named(name), now)).collect()
-    }
-
-    /// Returns the time of the last flush of a name, or of a write to its entry through a member.
-    #[must_use]
-    pub(crate) fn flushed_at(&self, name: &NameKey) -> Option<Tick> {
-        self.shard(name).names.replicated_facts(name)?.flushed_at()
     }
 
     /// Returns the last flush of this account or name, or write to it through a member. The failures before it make no
@@ -69,28 +54,23 @@ impl<W> BindCache<W> {
     #[must_use]
     pub fn record_purged_at(&self, record_key: RecordKey, record: &Record) -> Option<Tick> {
         let of_names = match record_key {
-            RecordKey::Account(_) => record.names().filter_map(|name| self.flushed_at(&name)).max(),
-            RecordKey::Name(name) => self.flushed_at(&name),
+            RecordKey::Account(_) => record.names().filter_map(|name| self.shards.flushed_at(&name)).max(),
+            RecordKey::Name(name) => self.shards.flushed_at(&name),
         };
         of_names.max(record.failures_forgotten_at())
-    }
-
-    /// Like [`Self::flushed_at`], but also counts a purge that stands in for facts which a merge had no room for.
-    #[must_use]
-    pub(crate) fn purged_at(&self, name: &NameKey) -> Option<Tick> {
-        self.shard(name).names.purged_at(name)
     }
 
     /// Ends the failures of a name, because one of their passwords may be right by now. They keep their levels, so a
     /// password that fails again gets the next longer TTL and does not start over.
     pub(crate) fn end_failures(&self, name: &NameKey, now: Tick) -> StoreEffect {
-        self.shard(name).end_failures(name, now, &self.policy.load().ttls())
+        self.shards.lock(name).end_failures(name, now, &self.policy.load().ttls())
     }
 
     /// Remembers a failure of the account under one more of its names, so that the next refusal needs no read.
+    #[must_use = "effects must be published"]
     pub(crate) fn copy_failure_to_name(
         &self,
-        &Credential { name, digest, previous: _, twins: _ }: &Credential,
+        &Credential { name, digest, previous: _, legacy: _ }: &Credential,
         (at, failed): (Tick, FailedAttempt),
         password_version: Option<PasswordVersion>,
         verdict: &Arc<Verdict>,
@@ -98,7 +78,7 @@ impl<W> BindCache<W> {
     ) -> Vec<StoreEffect> {
         // The copy must be later than the name's own entry for the same attempt, and than a purge of this name alone.
         // Otherwise the merge would drop it as outdated.
-        let stamp = Stamp::new(at.max(self.purged_at(&name).unwrap_or(at)).next(), self.origin());
+        let stamp = Stamp::new(at.max(self.shards.purged_at(&name).unwrap_or(at)).next(), self.origin());
         let (expires, level, verdict) = (failed.until, failed.level, Arc::clone(verdict));
         self.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level, password_version, verdict }), now)
             .effects
@@ -108,7 +88,7 @@ impl<W> BindCache<W> {
     /// one that may be shown to any name.
     #[must_use]
     pub(crate) fn usual_refusal(&self, name: &NameKey) -> Option<Arc<Verdict>> {
-        let latest = self.shard(name).entries.latest_answer(name);
+        let latest = self.shards.lock(name).entries.latest_answer(name);
         latest.or_else(|| self.verdicts.lock().find(|verdict| self.classify(verdict) == VerdictClass::WrongPassword))
     }
 

@@ -11,6 +11,7 @@ use crate::account::PasswordVersion;
 
 /// A change to what [`super::BindCache`] knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use = "the other members learn of a change only if its effect is published"]
 pub enum StoreEffect {
     Learned {
         name: NameKey,
@@ -110,7 +111,7 @@ impl StoreEffect {
         }
     }
 
-    /// Returns the name whose [`super::BindCache::name_facts`] must be sent to peers because of this effect.
+    /// Returns the name whose [`super::Shards::name_facts`] must be sent to peers because of this effect.
     #[must_use]
     pub fn name_to_replicate(&self) -> Option<NameKey> {
         match self {

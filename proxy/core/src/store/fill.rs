@@ -21,8 +21,8 @@ impl<W> BindCache<W> {
     /// Each shard evicts by itself. With 64 shards of 64 names, the first good password is lost while about a quarter of
     /// the whole table is still free, so the sum would warn too late.
     pub fn name_fill(&self) -> Fill {
-        let fills = self.shards.iter().map(|shard| {
-            let shard = shard.lock();
+        let fills = (0..self.shards.count()).map(|index| {
+            let shard = self.shards.lock_at(index);
             Fill { used: shard.names.len(), capacity: shard.entries.quota() }
         });
         fills.max_by_key(|fill| fill.used).unwrap_or_default()

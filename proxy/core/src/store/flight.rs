@@ -84,6 +84,7 @@ impl Lease {
 }
 
 #[derive(Debug)]
+#[must_use = "it may hold a lease, which must be settled"]
 pub enum Decision {
     /// Send this answer to the client without asking a directory.
     Answer(Arc<Verdict>),
@@ -170,7 +171,7 @@ impl<W> Flights<W> {
     pub(super) fn lead(&mut self, credential: Credential, source: Source, now: Tick) -> Lease {
         let id = self.next_id;
         self.next_id += 1;
-        let Credential { name, digest, previous: _, twins: _ } = credential;
+        let Credential { name, digest, previous: _, legacy: _ } = credential;
         self.put(Flight { id, name, digest, sent_at: now, closed: false, waiters: VecDeque::new() });
         Lease { credential, source, sent_at: now, flight: Some(id), is_one_time: false }
     }

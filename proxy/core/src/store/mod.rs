@@ -2,13 +2,13 @@
 //! an identical attempt (single-flight), or to forward it.
 //!
 //! Start with [`BindCache`]: [`BindCache::decide`] runs before a bind is forwarded, [`BindCache::settle`] when its
-//! outcome is known. [`rules`] says what a directory's answer means.
+//! outcome is known. [`rules`] says what a directory's answer means. The cache's [`Hasher`] turns names and passwords
+//! into hashes, and its [`Shards`] answer plain lookups, such as whether a password is a name's last good one.
 //!
 //! The cache goes by the name in the bind. What is known about an account under all of its names is in [`record`].
 
 mod accounts;
 mod cache;
-mod doubtful;
 mod effect;
 mod entries;
 mod eviction;
@@ -20,12 +20,16 @@ mod fill;
 pub(crate) mod fixture;
 mod flight;
 pub(crate) mod guess_queue;
+mod hasher;
 mod intern;
 pub(crate) mod key;
+mod legacy_hashes;
 mod merge;
 mod name_hash_cache;
 mod name_table;
 mod origin;
+mod policy;
+mod provisional_failures;
 mod purge;
 pub mod record;
 mod replicate;
@@ -34,6 +38,7 @@ pub(crate) mod rules;
 mod saved;
 mod settle;
 mod shard;
+mod shards;
 mod slab;
 mod source;
 mod spelling;
@@ -42,29 +47,31 @@ mod suspicion;
 mod tree;
 mod trust;
 mod ttl;
-mod twins;
 mod unknown_changes;
 pub mod verdict;
 
-pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS_PER_SHARD, Stats, StorePolicy};
-pub use doubtful::{DoubtfulFailure, DoubtfulFailures};
+pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS_PER_SHARD};
 pub use effect::{Delivery, NotRecorded, PurgeCause, StoreEffect};
 pub use explain::{EntryExplanation, Explanation, NameQuery};
 pub use extra_tries::Withdrawn;
 pub use fact::{Fact, FailureFact, NameFacts, Stamp, Success};
 pub use fill::Fill;
 pub use flight::{Conclusion, Decision, Lease, Release};
+pub use hasher::Hasher;
 pub use key::{
     Credential, Digest, HashKey, Keys, LdapVersion, NameKey, NameKeys, NoShortHash, PasswordDigest, PasswordTag,
     PasswordTags, ShortHash,
 };
 pub use name_hash_cache::NameHashCache;
 pub use origin::Origin;
+pub use policy::StorePolicy;
+pub use provisional_failures::{ProvisionalFailure, ProvisionalFailures};
 pub use purge::{FlushScope, Flushed};
 pub use replicate::{ComparedFacts, Export};
 pub use rules::{VerdictClass, VerdictRules};
 pub use saved::{Restorable, Role, Saved};
 pub use settle::{Outcome, Settled};
+pub use shards::{Shards, Stats};
 pub use source::{ApplicationId, Source};
 pub use tree::Tree;
 pub use ttl::{EventTime, Servers};

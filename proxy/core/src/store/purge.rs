@@ -18,6 +18,7 @@ pub enum FlushScope<'a> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use = "effects must be published"]
 pub struct Flushed {
     /// Number of live entries removed.
     pub removed: usize,
@@ -31,6 +32,7 @@ impl<W> BindCache<W> {
     ///
     /// Unlike a flush, it renews neither the budget nor the allowance of guesses. A stranger can make a write seem to
     /// succeed, as by giving it the message ID of an abandoned search, and would then have no limit.
+    #[must_use = "effects must be published"]
     pub fn password_changed(&self, name: &[u8], now: Tick) -> Vec<StoreEffect> {
         self.purge_name(name, PurgeCause::PasswordChanged, now).effects
     }
@@ -38,6 +40,7 @@ impl<W> BindCache<W> {
     /// Like [`Self::password_changed`], for a request that has really set a password. The account's good passwords end
     /// even if its entry shows no change, or the soft lockout would go on sending the former one although its failure
     /// could lock.
+    #[must_use = "effects must be published"]
     pub fn password_set(&self, name: &[u8], now: Tick) -> Vec<StoreEffect> {
         let mut effects = self.password_changed(name, now);
         let good_under = |name| {
@@ -45,7 +48,7 @@ impl<W> BindCache<W> {
             let (record_key, record) = records.of_name(name)?;
             Some((record_key, record.version_of_last_success()?))
         };
-        for (record_key, version) in self.name_keys(name).all().filter_map(good_under) {
+        for (record_key, version) in self.hasher().name_keys(name).all().filter_map(good_under) {
             effects.extend(self.add_event(record_key, EventKind::ChangedUnseen(version), now));
         }
         effects
@@ -56,13 +59,13 @@ impl<W> BindCache<W> {
         match scope {
             FlushScope::Name(name) => self.purge_name(name, PurgeCause::Flush, now),
             FlushScope::Short(short) => {
-                let found = self.shards[self.shard_of(short)].lock().entries.find_short(short);
+                let found = self.shards.find_short(short);
                 self.purge(found, PurgeCause::Flush, now)
             }
             FlushScope::All => {
                 let policy = self.policy.load();
                 let until = EventTime::at(now.after(policy.max_clock_skew));
-                let removed = self.shards.iter().map(|shard| shard.lock().purge_all(until)).sum();
+                let removed = self.shards.purge_all(until);
                 let ttl = policy.max_ttl;
                 let effect = StoreEffect::Purged { name: None, except: None, cause: PurgeCause::Flush, removed, ttl };
                 Flushed { removed, effects: vec![effect] }
@@ -71,6 +74,7 @@ impl<W> BindCache<W> {
     }
 
     /// Ends one failure at all members. It keeps its level, and the other failures of its name stay.
+    #[must_use = "effects must be published"]
     pub(super) fn withdraw(&self, failure: FailureFact, now: Tick) -> Option<StoreEffect> {
         // The replacement must win against the failure at every member, and lose against the next attempt.
         let stamp = Stamp::from_bits(failure.stamp.bits().saturating_add(1));
@@ -79,12 +83,12 @@ impl<W> BindCache<W> {
     }
 
     fn purge_name(&self, name: &[u8], cause: PurgeCause, now: Tick) -> Flushed {
-        let NameKeys { current, previous, twins } = self.name_keys(name);
+        let NameKeys { current, previous, legacy } = self.hasher().name_keys(name);
         let mut flushed = self.purge(std::iter::once(current).chain(previous), cause, now);
         // The name's other hashes hold copies of the same failures, so do not count them twice.
-        let of_twins = self.purge(twins.into_iter().flatten(), cause, now);
-        flushed.removed = flushed.removed.max(of_twins.removed);
-        flushed.effects.extend(of_twins.effects);
+        let of_legacy = self.purge(legacy.into_iter().flatten(), cause, now);
+        flushed.removed = flushed.removed.max(of_legacy.removed);
+        flushed.effects.extend(of_legacy.effects);
         flushed
     }
 
@@ -117,7 +121,7 @@ impl<W> BindCache<W> {
         }
         drop(records);
         for name in names {
-            let removed = self.shard(&name).purge(&name, cause == PurgeCause::PasswordChanged, until);
+            let removed = self.shards.lock(&name).purge(&name, cause == PurgeCause::PasswordChanged, until);
             flushed.removed += removed;
             flushed.effects.push(StoreEffect::Purged {
                 name: Some(name),

@@ -103,6 +103,7 @@ impl<W> BindCache<W> {
     }
 
     /// Merges saved facts into the store of a process with this `role`. Returns those that were new to it.
+    #[must_use = "a member must push the new facts to the others"]
     pub fn restore(&self, restorable: Restorable, role: Role, now: Tick) -> Vec<Fact> {
         let (max_ttl, max_clock_skew) = {
             let policy = self.policy.load();
@@ -143,7 +144,7 @@ impl<W> BindCache<W> {
                 let event = AccountEvent { at, kind: EventKind::FailuresForgotten };
                 facts.push(Fact::Account(AccountFact { record_key: account, event }));
             }
-            if let Some(at) = self.flushed_at(&name)
+            if let Some(at) = self.shards.flushed_at(&name)
                 && self.record(account).failures_forgotten_at() < Some(at)
             {
                 let latest = flushed.entry(account).or_default();

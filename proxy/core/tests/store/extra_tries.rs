@@ -26,7 +26,7 @@ impl Site {
         let World { cache, now, .. } = &self.members[from];
         for fact in effects.iter().filter_map(|effect| cache.fact_of(effect, *now)) {
             for (_, other) in self.members.iter().enumerate().filter(|(number, _)| *number != from) {
-                other.cache.merge(&fact, *now);
+                let _ = other.cache.merge(&fact, *now);
             }
         }
     }
@@ -35,8 +35,8 @@ impl Site {
     fn log_in(&mut self, person: usize, password: &str, is_accepted: bool) -> bool {
         let (at, name) = ((person + self.seconds / 10) % self.members.len(), format!("cn={person}"));
         let World { cache, now, .. } = &self.members[at];
-        let granted =
-            cache.grant_extra_try(&cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes()), *now);
+        let granted = cache
+            .grant_extra_try(&cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes()), *now);
         self.gossip(at, &granted);
         let Decision::Lead(lease) = self.members[at].decide(&name, password) else { return false };
         self.failures[person] += u32::from(!is_accepted);
@@ -72,7 +72,7 @@ impl Site {
             let now = member.now;
             let saved = member.cache.save(Role::Member, || (now, now));
             member.cache = World::new().cache;
-            member.cache.restore(saved.into_restorable(now, now), Role::Member, now);
+            let _ = member.cache.restore(saved.into_restorable(now, now), Role::Member, now);
             member.cache.resume_suspicion(now);
         }
     }

@@ -148,7 +148,7 @@ fn a_peers_ttl_is_capped_and_an_expired_one_keeps_only_its_level() {
 
     let mut world = World::new();
     world.now = now;
-    let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     let past = |ago: u64| FailureFact {
         name: credential.name,
         digest: credential.digest,
@@ -217,7 +217,7 @@ fn a_conclusion_releases_the_waiters_and_stores_nothing() {
     assert!(settled.effects.is_empty());
     let (refused, alone) = released(settled);
     assert!(refused.is_empty() && alone.len() == 2 && alone.iter().all(|(_, lease)| !lease.is_shared()));
-    assert_eq!(world.cache.name_facts(&alone[0].1.name()), None);
+    assert_eq!(world.cache.shards().name_facts(&alone[0].1.name()), None);
 
     let lease = attempt(&mut world);
     let settled = world.cache.conclude(lease, Conclusion::Fault, world.now);
@@ -237,13 +237,13 @@ fn names_to_gossip(world: &mut World, name: &str, password: &str, code: u32, wor
 #[test]
 fn peers_do_not_hear_of_every_success_of_the_last_good_password() {
     let mut world = World::new();
-    let name = world.cache.name_key(b"cn=a");
+    let name = world.cache.hasher().name_key(b"cn=a");
     assert_eq!(names_to_gossip(&mut world, "cn=a", "p", 0, ""), [name], "the first");
-    let first = world.cache.name_facts(&name);
+    let first = world.cache.shards().name_facts(&name);
     assert_eq!(names_to_gossip(&mut world, "cn=a", "p", 0, ""), []);
     assert_eq!(names_to_gossip(&mut world, "cn=a", "p", 49, MUST_CHANGE), [], "it was right as well");
     let tree = world.cache.tree(world.now, world.now);
-    let again = world.cache.name_facts(&name);
+    let again = world.cache.shards().name_facts(&name);
     assert_ne!(first, again, "who asks hears of the last one");
     assert_ne!(tree, world.cache.tree(world.now, world.now), "and then it is told");
     world.pass(TTL);
@@ -260,7 +260,7 @@ fn an_unreplicated_success_voids_a_failure_and_is_replicated_then() {
     let mut world = World::new();
     world.succeed("cn=a", "p");
     world.pass(5);
-    let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     let late = FailureFact { name: credential.name, digest: credential.digest, ..peer_failure(1, world.now) };
     world.pass(5);
     world.succeed("cn=a", "p");
@@ -279,14 +279,17 @@ fn an_unreplicated_success_survives_the_success_of_another_password() {
     let mut world = World::new();
     world.succeed("cn=a", "p");
     world.pass(5);
-    let (between, credential) = (world.now, world.cache.credential(LdapVersion::V3, b"cn=a", b"p"));
+    let (between, credential) = (world.now, world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p"));
     world.pass(5);
     world.succeed("cn=a", "p");
     let other = Success { digest: digest(7).password(), at: EventTime::at(between) };
     let facts = NameFacts { successes: [other, known(name(0)).successes[0]], ..known(credential.name) };
     let merged = world.cache.merge(&Fact::Name(facts), world.now);
     assert!(merged.changed && merged.newer.is_some());
-    assert!(world.cache.has_succeeded_within(&credential, SECOND, world.now), "it was right later than the other");
+    assert!(
+        world.cache.shards().has_succeeded_within(&credential, SECOND, world.now),
+        "it was right later than the other"
+    );
     let late = FailureFact { name: credential.name, digest: credential.digest, ..peer_failure(1, between) };
     assert!(!world.cache.merge(&Fact::Failure(late), world.now).changed);
 }
@@ -307,19 +310,19 @@ fn a_third_right_password_within_the_ttl_purges_nothing() {
 #[test]
 fn a_last_good_password_is_known_until_it_fails_or_changes() {
     let mut world = World::new();
-    let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
-    assert!(!world.cache.has_succeeded_within(&credential, SECOND, world.now));
+    let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
+    assert!(!world.cache.shards().has_succeeded_within(&credential, SECOND, world.now));
     world.succeed("cn=a", "p");
-    assert!(world.cache.has_succeeded_within(&credential, SECOND, world.now));
+    assert!(world.cache.shards().has_succeeded_within(&credential, SECOND, world.now));
     world.fail("cn=a", "p");
-    assert!(!world.cache.has_succeeded_within(&credential, SECOND, world.now));
+    assert!(!world.cache.shards().has_succeeded_within(&credential, SECOND, world.now));
     world.pass(FIRST_TTL);
     world.succeed("cn=a", "p");
-    assert!(world.cache.has_succeeded_within(&credential, SECOND, world.now));
+    assert!(world.cache.shards().has_succeeded_within(&credential, SECOND, world.now));
     world.tick();
     let changed = NameFacts { last_good_ended: EventTime::at(world.now), ..known(credential.name) };
     assert!(world.cache.merge(&Fact::Name(changed), world.now).changed);
-    assert!(!world.cache.has_succeeded_within(&credential, SECOND, world.now));
+    assert!(!world.cache.shards().has_succeeded_within(&credential, SECOND, world.now));
 }
 
 #[test]
@@ -327,17 +330,17 @@ fn a_purge_reaches_ahead_by_what_clocks_may_differ() {
     let mut world = World::new();
     world.cache.set_policy(StorePolicy { max_clock_skew: Duration::from_millis(10), ..policy() });
     world.fail("cn=a", "p");
-    let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     let ahead = |by: u64| FailureFact {
         name: credential.name,
         digest: credential.digest,
         ..peer_failure(1, Tick(world.now.0 + by))
     };
-    world.cache.password_changed(b"cn=a", world.now);
+    let _ = world.cache.password_changed(b"cn=a", world.now);
     assert!(!world.cache.merge(&Fact::Failure(ahead(10)), world.now).changed);
     assert!(world.cache.merge(&Fact::Failure(ahead(11)), world.now).changed);
     // A flush voids a stored failure however far ahead its stamp is.
-    world.cache.flush(FlushScope::Name(b"cn=a"), world.now);
+    let _ = world.cache.flush(FlushScope::Name(b"cn=a"), world.now);
     assert!(!world.cache.merge(&Fact::Failure(ahead(11)), world.now).changed);
 }
 
@@ -346,7 +349,7 @@ fn a_clock_jump_drops_failures_and_moves_purges_by_its_size() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.succeed("cn=b", "good");
-    world.cache.password_changed(b"cn=c", world.now);
+    let _ = world.cache.password_changed(b"cn=c", world.now);
     let lease = world.lead("cn=a", "q");
     let written_at = world.now;
     world.pass(1_000_000);
@@ -355,7 +358,7 @@ fn a_clock_jump_drops_failures_and_moves_purges_by_its_size() {
     assert_eq!(world.cache.stats().live, 0);
     let known = world.cache.explain(NameQuery::Name(b"cn=b"), world.now).unwrap();
     assert!(known.last_good.is_some());
-    let purged = world.cache.name_facts(&world.cache.name_key(b"cn=c")).unwrap().purged;
+    let purged = world.cache.shards().name_facts(&world.cache.hasher().name_key(b"cn=c")).unwrap().purged;
     assert_eq!(purged, EventTime::at(written_at.after(jump)));
     let other = world.lead("cn=a", "q");
     assert!(other.is_shared(), "nobody joins an attempt from before the leap");
@@ -367,13 +370,13 @@ fn during_a_key_rotation_failures_are_stored_under_one_key_and_name_facts_under_
     use bindproxy_core::store::{HashKey, Keys};
     let key = |byte| HashKey::from_bytes([byte; 32]);
     let mut world = World::new();
-    let old = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    let old = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     world.succeed("cn=a", "p");
     world.cache.set_policy(StorePolicy { keys: Keys::new(&key(2), Some(&key(1)), true), ..policy() });
     world.tick();
     let lease = world.lead("cn=a", "p");
     let new = *lease.credential();
-    assert!(world.cache.has_succeeded_within(&new, SECOND, world.now));
+    assert!(world.cache.shards().has_succeeded_within(&new, SECOND, world.now));
     let settled = world.answer(lease, 49, WRONG);
     let learned = settled.effects.iter().find_map(|effect| match effect {
         StoreEffect::Learned { name, digest, stamp, .. } => Some((*name, *digest, stamp.at())),
@@ -385,19 +388,19 @@ fn during_a_key_rotation_failures_are_stored_under_one_key_and_name_facts_under_
     gossiped.sort_unstable();
     both.sort_unstable();
     assert_eq!(gossiped, both);
-    assert!(!world.cache.has_succeeded_within(&new, SECOND, world.now));
+    assert!(!world.cache.shards().has_succeeded_within(&new, SECOND, world.now));
     world.pass(FIRST_TTL);
     let mut gossiped = names_to_gossip(&mut world, "cn=a", "p", 0, "");
     gossiped.sort_unstable();
     assert_eq!(gossiped, both);
 
     // As long as a member lacks the new key, the old one is the one for new entries; the new one is accepted.
-    world.cache.set_hash_with_previous_key(true);
-    let shared = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    world.cache.hasher().set_hash_with_previous_key(true);
+    let shared = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     assert_eq!((shared.name, shared.digest, shared.previous), (old.name, old.digest, Some((new.name, new.digest))));
-    assert_eq!(world.cache.name_key(b"cn=a"), old.name);
-    world.cache.set_hash_with_previous_key(false);
-    assert_eq!(world.cache.credential(LdapVersion::V3, b"cn=a", b"p"), new);
+    assert_eq!(world.cache.hasher().name_key(b"cn=a"), old.name);
+    world.cache.hasher().set_hash_with_previous_key(false);
+    assert_eq!(world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p"), new);
 }
 
 #[test]
@@ -410,11 +413,11 @@ fn a_flush_of_everything_voids_only_the_attempts_that_began_before_it() {
     assert!(merged.changed && matches!(merged.effects[..], [StoreEffect::Purged { name: None, removed: 50, .. }]));
     assert_eq!(cache.stats().live, 50);
     let late = cache.merge(&Fact::Failure(peer_failure(3, Tick(now.0 + 3))), now);
-    assert_eq!((late.changed, late.newer), (false, Some(Fact::FlushedAll(cache.flushed_all()))));
+    assert_eq!((late.changed, late.newer), (false, Some(Fact::FlushedAll(cache.shards().flushed_all()))));
     let flushed = cache.flush(FlushScope::All, Tick(now.0 + 200));
-    assert_eq!((flushed.removed, cache.flushed_all()), (50, EventTime::at(Tick(now.0 + 200))));
+    assert_eq!((flushed.removed, cache.shards().flushed_all()), (50, EventTime::at(Tick(now.0 + 200))));
     let older = cache.merge(&Fact::FlushedAll(EventTime::at(now)), now);
-    assert_eq!((older.changed, older.newer), (false, Some(Fact::FlushedAll(cache.flushed_all()))));
+    assert_eq!((older.changed, older.newer), (false, Some(Fact::FlushedAll(cache.shards().flushed_all()))));
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn a_success_and_a_purge_apply_under_both_keys() {
     world.pass(TTL);
     world.succeed("cn=a", "p");
     assert_eq!(world.succeed("cn=a", "p"), AnsweredBy::Upstream);
-    world.cache.password_changed(b"cn=b", world.now);
+    let _ = world.cache.password_changed(b"cn=b", world.now);
     assert_eq!(world.ttl_after_failure("cn=b", "p"), TTL);
 }
 
@@ -96,10 +96,10 @@ fn a_success_that_began_before_the_rotation_counts_under_the_new_key() {
     let mut success = world.lead("cn=a", "p");
     world.cache.set_policy(rotated());
 
-    let anew = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
-    assert_eq!([(); 2].map(|()| world.cache.rehash(&mut success, || Some(anew))), [true, false]);
+    let anew = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
+    assert_eq!([(); 2].map(|()| world.cache.hasher().rehash(&mut success, || Some(anew))), [true, false]);
     let _ = world.answer(success, 0, "");
-    assert!(world.cache.is_last_good(&Credential::of(anew.name, anew.digest)));
+    assert!(world.cache.shards().is_last_good(&Credential::of(anew.name, anew.digest)));
 }
 
 /// Returns a member with both keys that has "p" as wrong under the new one, and has then heard all that `happens` at a
@@ -138,9 +138,9 @@ fn what_voids_a_failure_under_the_old_key_voids_it_under_the_new_one() {
 #[test]
 fn a_purge_under_the_old_key_is_told_under_the_new_one_once() {
     let mut world = World::new();
-    world.cache.password_changed(b"cn=a", world.now);
+    let _ = world.cache.password_changed(b"cn=a", world.now);
     world.cache.set_policy(rotated());
     world.pass(FIRST_TTL);
-    let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     assert_eq!([(); 2].map(|()| world.cache.align_keys(&credential, world.now).len()), [1, 0]);
 }

@@ -122,7 +122,7 @@ impl Api {
 
     /// Adds the people behind the devices, and the names of their sources.
     async fn describe(&self, devices: &mut [Offender]) {
-        let key_of = |name: &[u8]| self.shared.gate.cache().name_key(name);
+        let key_of = |name: &[u8]| self.shared.gate.cache().hasher().name_key(name);
         self.owners.fill_in(devices, &self.directory_lookup(), key_of, self.shared.clock.now()).await;
         let settings = self.settings.load_full();
         for device in devices {

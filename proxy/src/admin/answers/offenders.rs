@@ -33,7 +33,7 @@ impl Api {
     }
 
     pub(super) fn merge_devices(&self, views: &mut [(String, View)], missing: Vec<String>) -> Offenders {
-        let key_of = |name: &[u8]| self.shared.gate.cache().name_key(name);
+        let key_of = |name: &[u8]| self.shared.gate.cache().hasher().name_key(name);
         merge_offenders::drop_outdated(views);
         merge_offenders::merged(views, missing, key_of, &self.settings.load().applications)
     }

@@ -10,17 +10,17 @@ use std::time::Duration;
 use bindproxy_core::decision::account_lock::AccountLock;
 use bindproxy_core::decision::login_queue::AcceptedLogin;
 use bindproxy_core::decision::step::{
-    FlowError, LOGIN_SLOT_TIMEOUT, RefusalReason, Settlement, SlotResult, StepResult,
+    BindOutcome, FlowError, LOGIN_SLOT_TIMEOUT, RefusalReason, SlotResult, Step, StepResult,
 };
 use bindproxy_core::stats::{Failed, PasswordCounter};
-use bindproxy_core::store::{DoubtfulFailure, Outcome, Verdict};
+use bindproxy_core::store::{Outcome, ProvisionalFailure, Verdict};
 use bindproxy_core::time::ProcessTick;
 
 use super::BindExchange;
 use super::forward::Answer;
 use super::simple::SimpleBind;
 use crate::codec::code;
-use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Step, await_equal, await_slot};
+use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Ticket, await_equal, await_slot};
 use crate::metrics::{BindDecision, BindResult};
 use crate::refusal::{ErrorAnswer, Refusal};
 use crate::upstream::health::address::Observation;
@@ -42,7 +42,7 @@ pub(super) struct Decision<'e, 'a> {
     /// The reason why the last read or bind reached no directory.
     unanswered: Option<ErrorAnswer>,
     /// Set if the directory has refused the password without showing that it has the account.
-    doubtful: Option<DoubtfulFailure>,
+    provisional: Option<ProvisionalFailure>,
 }
 
 impl<'e, 'a> Decision<'e, 'a> {
@@ -55,11 +55,11 @@ impl<'e, 'a> Decision<'e, 'a> {
             has_read: false,
             answer: None,
             unanswered: None,
-            doubtful: None,
+            provisional: None,
         }
     }
 
-    pub(super) async fn run(&mut self, mut step: Step) {
+    pub(super) async fn run(&mut self, mut step: Step<Ticket>) {
         let request = self.exchange.request;
         let Some(simple) = request.parsed().as_ref().and_then(SimpleBind::of) else { return };
         loop {
@@ -97,8 +97,8 @@ impl<'e, 'a> Decision<'e, 'a> {
                     let answer = self.exchange.ask_directory().await;
                     StepResult::Answered(self.take_answer(answer))
                 }
-                Step::PassAnswer(settlement) => {
-                    self.settle(&simple, &settlement);
+                Step::PassAnswer(outcome) => {
+                    self.settle(&simple, &outcome);
                     return match self.answer.take() {
                         Some((answer, _)) => self.exchange.pass_answer(answer).await,
                         None => self.answer_error(FlowError::NoDirectory),
@@ -108,7 +108,7 @@ impl<'e, 'a> Decision<'e, 'a> {
                 Step::Fail(error) => return self.answer_error(error),
             };
             let session = &*self.exchange.session;
-            (step, self.doubtful) =
+            (step, self.provisional) =
                 simple.present(session, session.worker.now(), |presented| self.attempt.advance(presented, happened));
         }
     }
@@ -167,16 +167,16 @@ impl<'e, 'a> Decision<'e, 'a> {
     }
 
     /// Lets the next binds of the account go on, and reports what the directory's answer has shown.
-    fn settle(&mut self, simple: &SimpleBind<'_>, settlement: &Settlement) {
+    fn settle(&mut self, simple: &SimpleBind<'_>, outcome: &BindOutcome) {
         self.lock = None;
-        if let (Some((code::SUCCESS, _)), Some((_, sent_at))) = (settlement.answer, &self.answer) {
+        if let (Some((code::SUCCESS, _)), Some((_, sent_at))) = (outcome.answer, &self.answer) {
             self.report_success_to_login_queue(*sent_at);
         }
         self.slot = None;
         let (exchange, flow) = (&*self.exchange, &self.attempt.flow);
         simple.note_spray_evidence(exchange.session, flow.credential().name, flow.spray_evidence());
-        exchange.report().settled(exchange.request, flow.credential(), settlement);
-        if let Some(sample) = settlement.clock_sample {
+        exchange.report().settled(exchange.request, flow.credential(), outcome);
+        if let Some(sample) = outcome.clock_sample {
             exchange.measure_clock(sample);
         }
         self.report_suspicious_refusal();
@@ -198,12 +198,12 @@ impl<'e, 'a> Decision<'e, 'a> {
         let Some((target, address)) = self.answer.as_ref().and_then(|(answer, _)| answer.refused_at.as_ref()) else {
             return;
         };
-        if let Some(failure) = self.doubtful.take() {
-            target.observe(address, Observation::DoubtfulFailure(failure));
+        if let Some(failure) = self.provisional.take() {
+            target.observe(address, Observation::ProvisionalFailure(failure));
         }
         let (worker, request) = (&self.exchange.session.worker, self.exchange.request);
         let cache = worker.shared.gate.cache();
-        if cache.was_right(self.attempt.flow.credential()) {
+        if cache.shards().was_right(self.attempt.flow.credential()) {
             worker.pool.report_good_password_refused(target, address, request, cache.distrusts(&target.name));
             // Behind a load balancer, this connection may lead to an empty machine that no new one would reach.
             if let Some(attached) = &mut self.exchange.session.attached {

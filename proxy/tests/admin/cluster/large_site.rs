@@ -10,7 +10,7 @@ impl Member {
     /// A client at `10.0.0.0` + `host` sends a wrong password so many times.
     fn gets(&self, name: &str, password: &str, host: u32, times: u32) {
         let (gate, source) = (&self.shared.gate, IpAddr::from(Ipv4Addr::from_bits(0x0A00_0000 + host)).into());
-        let credential = gate.cache().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+        let credential = gate.cache().hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
         let device = Device { key: credential.name, name: name.as_bytes(), source, listener: &"ldap".into() };
         let (passwords, now) = (PasswordCounter::one(&credential.digest), gate.time().now());
         for _ in 0..times {

@@ -6,7 +6,7 @@ use bindproxy::config::SoftLockout;
 use bindproxy::gate::{SlotGuard, SlotRequest};
 use bindproxy_core::account::{AccountId, Lock};
 use bindproxy_core::decision::account_lock::{AccountLock, time_until_own_slice};
-use bindproxy_core::decision::ask_owner::Permit;
+use bindproxy_core::decision::ask_owner::OwnerAnswer;
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
 use bindproxy_core::decision::step::{
     Driver, Output, Protection, RefusalReason, Request, SlotResult, SprayCheck, Step, StepResult,
@@ -170,9 +170,9 @@ impl World {
             *arrival = Some(self.next_arrival());
         }
         loop {
-            if let (Step::PassAnswer(settlement), Some(check)) = (&step, check) {
-                self.note(name.account, || format!("{login}: {:?}, {:?}", settlement.retention, out.effects));
-                self.note_attempt(login, server, check, settlement.retention, &out.effects);
+            if let (Step::PassAnswer(outcome), Some(check)) = (&step, check) {
+                self.note(name.account, || format!("{login}: {:?}, {:?}", outcome.retention, out.effects));
+                self.note_attempt(login, server, check, outcome.retention, &out.effects);
             }
             let refusal = refusal_of(&step, last_read).map(|told| self.refused(login, told));
             if refusal == Some(Told::HeldBack) {
@@ -196,7 +196,7 @@ impl World {
                 Step::AskOwner => {
                     _owner = Some(self.turn(member, Turn::Password(name, password)).await);
                     (server, last_read) = (self.server_of(name), LastRead::Skipped);
-                    StepResult::OwnerAnswered(Permit::Go)
+                    StepResult::OwnerAnswered(OwnerAnswer::Go)
                 }
                 Step::Lock { lock, after } => {
                     (_lock, _slot) = (None, None);

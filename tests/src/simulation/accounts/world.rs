@@ -308,7 +308,7 @@ impl World {
 
     pub(super) fn credential(&self, member: usize, name: Name, password: u32) -> Credential {
         let (name, password) = (Self::spelling(name), Self::text_of(password));
-        self.members[member].cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes())
+        self.members[member].cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes())
     }
 
     pub(super) fn is_parted(&self) -> bool {
@@ -377,7 +377,7 @@ impl World {
             self.members.iter().flat_map(|member| member.cache.export(0, usize::MAX, now).facts).collect();
         for fact in &all {
             self.members.iter().for_each(|member| {
-                member.cache.merge(fact, now);
+                let _ = member.cache.merge(fact, now);
             });
         }
     }

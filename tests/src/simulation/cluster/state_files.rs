@@ -124,7 +124,7 @@ impl World {
         }
         let by = if process.restart.has_met_others { Role::Member } else { Role::Single };
         let saved = process.cache.save(by, || (self.tick(slot), self.host_time(slot)));
-        let has_new_key = process.cache.key_ids().1.is_some();
+        let has_new_key = process.cache.hasher().key_ids().1.is_some();
         let key = [if has_new_key { 2 } else { 1 }; 32];
         self.files[slot] = Some(File { saved, key, run: process.run, written: self.now });
     }
@@ -171,7 +171,7 @@ impl World {
 
     /// Notes that a process has heard from another slot.
     pub(super) fn meets(&mut self, slot: usize, other: usize) {
-        let theirs = self.processes[other].as_ref().map(|process| match process.node.standing() {
+        let theirs = self.processes[other].as_ref().map(|process| match process.node.phase() {
             MemberPhase::Joining => (process.restart.offset, process.restart.is_in_doubt),
             MemberPhase::Joined | MemberPhase::Leaving => (offset(self.tick(other), self.now), false),
         });
@@ -186,7 +186,7 @@ impl World {
     pub(super) fn note_restored(&mut self, slot: usize) {
         let (now, one_time) = (self.now, self.one_time());
         let Some(process) = &mut self.processes[slot] else { return };
-        if process.node.standing() != MemberPhase::Joined {
+        if process.node.phase() != MemberPhase::Joined {
             return;
         }
         let Some(file) = process.restart.waiting.take() else { return };

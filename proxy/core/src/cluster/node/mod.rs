@@ -53,7 +53,7 @@ pub struct NodeSettings {
 #[derive(Debug)]
 pub struct Node {
     settings: NodeSettings,
-    standing: MemberPhase,
+    phase: MemberPhase,
     members: Members,
     owners: Owners,
     beat: Beat,
@@ -88,7 +88,7 @@ impl Node {
         let owners = Owners::new(settings.node, [], settings.keys, false);
         Self {
             settings,
-            standing: MemberPhase::Joining,
+            phase: MemberPhase::Joining,
             members: Members::default(),
             owners,
             beat: Beat::default(),
@@ -104,6 +104,7 @@ impl Node {
     }
 
     /// Processes one event. `now` is cluster time. Call [`Self::flush`] after the last event of a batch.
+    #[must_use = "effects must be performed"]
     pub fn handle<S>(
         &mut self,
         cache: &BindCache<Waiter<S>>,
@@ -140,6 +141,7 @@ impl Node {
     }
 
     /// Sends the facts that were collected since the last flush.
+    #[must_use = "effects must be performed"]
     pub fn flush<S>(&mut self, cache: &BindCache<Waiter<S>>, now: Tick) -> Vec<NodeEffect<S>> {
         let mut step = NodeStep { cache, now, effects: Vec::new() };
         self.flush_outbox(&mut step);
@@ -159,7 +161,7 @@ impl Node {
             name: self.settings.name.clone(),
             keys: self.settings.keys,
             now,
-            standing: self.standing,
+            phase: self.phase,
             entries: live(cache),
             port: self.settings.port,
         }
@@ -182,8 +184,8 @@ impl Node {
     }
 
     #[must_use]
-    pub fn standing(&self) -> MemberPhase {
-        self.standing
+    pub fn phase(&self) -> MemberPhase {
+        self.phase
     }
 
     fn on_linked<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, direction: Direction, hello: &Hello) {
@@ -191,17 +193,17 @@ impl Node {
             step.effects.push(NodeEffect::Close { link: replaced, why: "the member opened another connection" });
             self.forget_link(step, replaced, hello.node, direction);
         }
-        self.align(step, hello.standing, hello.now);
+        self.align(step, hello.phase, hello.now);
         self.align_with_joiner(step, hello);
         step.effects.push(NodeEffect::MembersChanged);
         self.recompute_owners(step);
         // The greeting was written before the connection counted as up, and may be outdated.
-        self.send(step, vec![link], Message::Update { standing: self.standing, keys: self.settings.keys });
+        self.send(step, vec![link], Message::Update { phase: self.phase, keys: self.settings.keys });
         if direction == Direction::Dialled {
             self.repeat_changes(step, link);
         }
         // From now on this node pushes what it learns to the member. A comparison brings it what was learned before.
-        if direction == Direction::Dialled && self.standing == MemberPhase::Joined {
+        if direction == Direction::Dialled && self.phase == MemberPhase::Joined {
             self.syncs.want(link);
         }
     }
@@ -226,7 +228,7 @@ impl Node {
 
     fn on_message<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, message: Message) {
         let Some(member) = self.members.at_mut(link) else { return };
-        let (node, standing) = (member.node, member.standing);
+        let (node, phase) = (member.node, member.phase);
         let shares_a_key = members::share_a_key(&self.settings.keys, &member.keys);
         if std::mem::take(&mut member.unresponsive) {
             self.recompute_owners(step);
@@ -235,11 +237,11 @@ impl Node {
             // Greetings are handled before the node sees the connection, and unknown messages are skipped.
             Message::Hello(_) | Message::Refused(_) | Message::Unknown(_) => {}
             Message::Facts { sent, facts } => {
-                self.align(step, standing, sent);
+                self.align(step, phase, sent);
                 self.receive_facts(step, link, sent, &facts);
             }
             Message::Searches { sent, update } => {
-                self.align(step, standing, sent);
+                self.align(step, phase, sent);
                 step.effects.push(NodeEffect::Searches(update));
             }
             // Without a common key the member cannot use anything that this node holds. A correct member does not ask.
@@ -254,7 +256,7 @@ impl Node {
             }
             Message::SnapshotRequest { cursor } => self.send_snapshot(step, link, cursor),
             Message::SnapshotPart { sent, facts, next } => {
-                self.align(step, standing, sent);
+                self.align(step, phase, sent);
                 self.take_snapshot(step, link, &facts, next);
             }
             Message::Compare { sync, cut, root } => self.on_compare(step, link, sync, cut, root),
@@ -275,7 +277,7 @@ impl Node {
             }
             Message::Reply { number, body } => self.on_reply(step, link, number, body),
             Message::Ping { now, number } => {
-                self.align(step, standing, now);
+                self.align(step, phase, now);
                 let (now, entries) = (step.now, live(step.cache));
                 self.send(step, vec![link], Message::Pong { now, number, entries });
             }
@@ -285,17 +287,17 @@ impl Node {
                 {
                     step.effects.push(NodeEffect::MembersChanged);
                 }
-                self.align(step, standing, now);
+                self.align(step, phase, now);
             }
-            Message::Update { standing, keys } => self.on_update(step, link, standing, keys),
+            Message::Update { phase, keys } => self.on_update(step, link, phase, keys),
         }
     }
 
-    fn on_update<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, standing: MemberPhase, keys: KeyIds) {
+    fn on_update<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, phase: MemberPhase, keys: KeyIds) {
         let Some(member) = self.members.at_mut(link) else { return };
         let rotated = member.keys != keys;
-        let joined = member.standing == MemberPhase::Joining && standing == MemberPhase::Joined;
-        member.standing = member.standing.max(standing);
+        let joined = member.phase == MemberPhase::Joining && phase == MemberPhase::Joined;
+        member.phase = member.phase.max(phase);
         member.keys = keys;
         let channel = member.dialled;
         step.effects.push(NodeEffect::MembersChanged);
@@ -313,7 +315,7 @@ impl Node {
 
     fn on_keys_rotated<S>(&mut self, step: &mut NodeStep<'_, S>, keys: KeyIds) {
         self.settings.keys = keys;
-        self.announce_standing(step);
+        self.announce_phase(step);
         self.recompute_owners(step);
         self.sync_with_all_members();
     }
@@ -330,19 +332,19 @@ impl Node {
             lacks && member.state() != members::State::Left
         };
         let with_previous_key = self.members.iter().any(lags);
-        step.cache.set_hash_with_previous_key(with_previous_key);
+        step.cache.hasher().set_hash_with_previous_key(with_previous_key);
         // The only release without records of accounts is also the only one that folds just ASCII in names (see
-        // `store/twins.rs`).
+        // `store/legacy_hashes.rs`).
         let folds_only_ascii =
             |member: &Member| member.features & ACCOUNT_RECORDS == 0 && member.state() != members::State::Left;
-        step.cache.set_hash_with_ascii_folding(self.members.iter().any(folds_only_ascii));
+        step.cache.hasher().set_hash_with_ascii_folding(self.members.iter().any(folds_only_ascii));
         self.owners = Owners::new(self.settings.node, owners().map(|member| member.node), keys, with_previous_key);
         self.owners.all_members_limit_logins = owners().all(|member| member.features & LOGIN_SLOTS != 0);
         step.effects.push(NodeEffect::OwnersChanged);
     }
 
-    fn announce_standing<S>(&mut self, step: &mut NodeStep<'_, S>) {
-        let message = Message::Update { standing: self.standing, keys: self.settings.keys };
+    fn announce_phase<S>(&mut self, step: &mut NodeStep<'_, S>) {
+        let message = Message::Update { phase: self.phase, keys: self.settings.keys };
         let links = self.members.all_links();
         self.send(step, links, message);
     }

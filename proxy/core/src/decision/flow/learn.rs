@@ -10,7 +10,7 @@ use crate::account::decide::{Refused, Retention, WasRight};
 use crate::account::{AccountState, ClockSample, Lock, PasswordVersion};
 use crate::decision::accounts::{Found, Read};
 use crate::decision::ask_owner::RETRY_PAUSE;
-use crate::decision::step::{Driver, FlowError, Settlement, Step};
+use crate::decision::step::{BindOutcome, Driver, FlowError, Step};
 use crate::decision::unprotected::UnprotectedAttempt;
 use crate::store::sprays::SprayEvidence;
 use crate::store::{Outcome, Verdict, VerdictClass};
@@ -68,7 +68,7 @@ impl<D: Driver> FlowContext<'_, D> {
         if class.is_some_and(VerdictClass::is_wrong) && settled.effects.is_empty() {
             // An identical bind was in flight too, and its failure is already stored. `Enforce` would have let this one
             // wait for that answer, so shadow mode counts it as refused.
-            self.flow.would_be_refused = self.flow.would_be_refused.map(|_| true);
+            self.flow.shadow.note_refusal();
         }
         if let Some(class) = class {
             self.record_answer(&Answered { sent, after, refused }, class, &mut settled.effects);
@@ -81,10 +81,10 @@ impl<D: Driver> FlowContext<'_, D> {
         let has_failed_in_burst = admission.concurrency == Concurrency::Burst
             && code == Some(code::INVALID_CREDENTIALS)
             && !admission.counts_as_too_many_logins();
-        Step::PassAnswer(*self.out.settlement.insert(Settlement {
+        Step::PassAnswer(*self.out.outcome.insert(BindOutcome {
             answer: code.zip(class),
             retention,
-            would_be_refused: self.flow.would_be_refused,
+            would_be_refused: self.flow.shadow.would_be_refused(),
             has_locked: sent.has_locked(after),
             has_helped_to_lock: refused.is_some_and(|it| it.has_helped_to_lock()),
             clock_sample: refused.and_then(|it| Some(ClockSample { written: it.failed_at()?, elapsed: it.elapsed })),
@@ -95,7 +95,8 @@ impl<D: Driver> FlowContext<'_, D> {
     fn refused<'r>(&self, sent: &'r Forwarded, after: &'r Read) -> Option<Refused<'r>> {
         let before = sent.before.as_ref().filter(|before| before.server == after.server).and_then(|it| it.state());
         let (record_key, after) = (after.record_key(self.flow.credential.name)?, after.state()?);
-        let (record, password) = (self.cache.record(record_key), self.cache.password_tags(record_key, self.secret()));
+        let record = self.cache.record(record_key);
+        let password = self.cache.hasher().password_tags(record_key, self.secret());
         let was_right = match record.good_password(password) {
             Some(right) => WasRight::Yes(right.version),
             None if self.flow.admission.is_last_good && record.failure(password).is_none() => WasRight::Yes(None),
@@ -110,7 +111,7 @@ impl<D: Driver> FlowContext<'_, D> {
     fn retention(&self, last_read: Option<&Read>, refused: Option<Refused<'_>>) -> Retention {
         // Shadow mode also forwards the repetitions that `Enforce` would have answered from the cache. If their
         // failures were stored, they could raise the TTL beyond what `Enforce` would have reached.
-        if self.flow.would_be_refused == Some(true) {
+        if self.flow.shadow.would_be_refused() == Some(true) {
             return Retention::Nothing;
         }
         if last_read.is_some_and(|read| matches!(read.found, Found::Nobody)) {

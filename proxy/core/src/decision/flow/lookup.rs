@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use super::refusal::{mark_stale_if_from_device, wrong_password};
 use super::screen::{Screening, first_screening, needs_place};
+use super::shadow::Shadow;
 use super::{Admission, FirstLookup, Flow, FlowContext, Stage, waiter};
 use crate::account::decide::{self, RetryDecision};
 use crate::decision::accounts::{LastRead, Read};
-use crate::decision::ask_owner::Permit;
+use crate::decision::ask_owner::OwnerAnswer;
 use crate::decision::step::{Driver, FlowError, Output, Protection, RefusalReason, Step};
 use crate::store::{CachedFailure, Credential, Decision, Lease, Release, Source, Verdict};
 use crate::time::Tick;
@@ -20,7 +21,7 @@ enum LookedUp<Ticket> {
     /// The bind has the lease. In shadow mode, it comes with whether `Enforce` would have answered from the cache.
     Leads {
         lease: Lease,
-        would_be_refused: Option<bool>,
+        shadow: Shadow,
         has_failed_before: bool,
     },
     /// The store has taken a waiter, so there is a ticket.
@@ -71,9 +72,8 @@ impl Flow {
             source,
             protection,
             admission: Admission::default(),
-            was_remembered: false,
             is_second_try: false,
-            would_be_refused: None,
+            shadow: Shadow::Off,
             lease: None,
             place: None,
             spray_evidence: None,
@@ -98,7 +98,7 @@ fn look_up<D: Driver>(
     if cache.suspects_outage() {
         out.effects.extend(cache.grant_extra_try(credential, now));
     }
-    out.add_effects(cache.sync_name_foldings(credential, now));
+    out.add_effects(cache.sync_legacy_hashes(credential, now));
     if credential.previous.is_some() {
         out.effects.extend(cache.align_keys(credential, now));
     }
@@ -114,7 +114,8 @@ fn look_up<D: Driver>(
     };
     if protection.is_shadow {
         let (is_remembered, lease) = cache.decide_in_shadow(credential, source, holds, now);
-        return LookedUp::Leads { lease, would_be_refused: Some(is_remembered), has_failed_before };
+        let shadow = if is_remembered { Shadow::WouldAnswerFromCache } else { Shadow::WouldForward };
+        return LookedUp::Leads { lease, shadow, has_failed_before };
     }
     let mut ticket = None;
     match cache.decide_by_state(credential, source, holds, now, || waiter(driver, &mut ticket)) {
@@ -124,7 +125,7 @@ fn look_up<D: Driver>(
             }
             LookedUp::Remembered(verdict)
         }
-        Decision::Lead(lease) => LookedUp::Leads { lease, would_be_refused: None, has_failed_before },
+        Decision::Lead(lease) => LookedUp::Leads { lease, shadow: Shadow::Off, has_failed_before },
         Decision::Wait => LookedUp::Waits(ticket),
     }
 }
@@ -133,7 +134,7 @@ impl<D: Driver> FlowContext<'_, D> {
     /// Looks up a bind that the limit on guessing has kept waiting. The hashing key may have been rotated meanwhile.
     pub(super) fn look_up_again(&mut self) -> Step<D::Ticket> {
         let request = self.driver.request();
-        self.flow.credential = self.cache.credential(request.version, request.name, request.secret);
+        self.flow.credential = self.cache.hasher().credential(request.version, request.name, request.secret);
         let Flow { credential, source, protection, .. } = &*self.flow;
         let lookup = look_up(self.driver, credential, *source, protection, self.now, self.out);
         self.on_looked_up(lookup)
@@ -143,11 +144,10 @@ impl<D: Driver> FlowContext<'_, D> {
     fn on_looked_up(&mut self, lookup: LookedUp<D::Ticket>) -> Step<D::Ticket> {
         match lookup {
             LookedUp::Remembered(verdict) => self.refuse(verdict, RefusalReason::StillWrong),
-            LookedUp::Leads { lease, would_be_refused, has_failed_before } => {
+            LookedUp::Leads { lease, shadow, has_failed_before } => {
                 self.flow.is_second_try = has_failed_before && self.cache.is_second_try(lease.credential(), self.now);
                 self.flow.lease = Some(lease);
-                self.flow.would_be_refused = would_be_refused;
-                self.flow.was_remembered = would_be_refused == Some(true);
+                self.flow.shadow = shadow;
                 self.lead()
             }
             LookedUp::Waits(Some(ticket)) => {
@@ -176,7 +176,9 @@ impl<D: Driver> FlowContext<'_, D> {
     /// time skips that, or each login of a busy service would wait for the one before.
     fn ask_owner(&mut self) -> Option<Step<D::Ticket>> {
         let credential = &self.flow.credential;
-        if !self.driver.is_owned_by_peer(credential) || self.cache.has_just_succeeded_again(credential, self.now) {
+        if !self.driver.is_owned_by_peer(credential)
+            || self.cache.shards().has_just_succeeded_again(credential, self.now)
+        {
             return None;
         }
         self.flow.stage = Stage::AskingOwner;
@@ -219,12 +221,12 @@ impl<D: Driver> FlowContext<'_, D> {
         self.ask_owner().unwrap_or_else(|| self.after_waiting())
     }
 
-    pub(super) fn on_owner_answered(&mut self, permit: Permit) -> Step<D::Ticket> {
-        match permit {
-            Permit::Go => self.refuse_if_failed_meanwhile().unwrap_or_else(|| self.after_waiting()),
-            Permit::Answer(verdict) => self.refuse(verdict, RefusalReason::Coalesced),
-            Permit::Busy => self.fail_after_wait(FlowError::OwnerUnreachable),
-            Permit::TimedOut => self.fail_after_wait(FlowError::TimedOut),
+    pub(super) fn on_owner_answered(&mut self, answer: OwnerAnswer) -> Step<D::Ticket> {
+        match answer {
+            OwnerAnswer::Go => self.refuse_if_failed_meanwhile().unwrap_or_else(|| self.after_waiting()),
+            OwnerAnswer::Verdict(verdict) => self.refuse(verdict, RefusalReason::Coalesced),
+            OwnerAnswer::Busy => self.fail_after_wait(FlowError::OwnerUnreachable),
+            OwnerAnswer::TimedOut => self.fail_after_wait(FlowError::TimedOut),
         }
     }
 
@@ -262,7 +264,7 @@ fn last_read<D: Driver>(driver: &D, credential: &Credential) -> Option<LastRead>
     if last.holds_stale_back
         && let Some((record_key, record)) = cache.record_of(credential)
     {
-        let password = cache.password_tags(record_key, driver.request().secret);
+        let password = cache.hasher().password_tags(record_key, driver.request().secret);
         last.holds_stale_back = record.good_password(password).is_none();
     }
     Some(last)

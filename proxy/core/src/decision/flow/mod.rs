@@ -24,18 +24,20 @@ mod learn;
 mod lookup;
 mod refusal;
 mod screen;
+mod shadow;
 mod waits;
 
 use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::shadow::Shadow;
 pub use self::waits::{LOGIN_DRAIN_TIME, max_logins_in_flight};
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
 use super::judge::Stop;
 use super::login_queue::LoginRate;
-use super::step::{Driver, FlowError, Output, Protection, RefusalReason, Settlement, Slots, Step, StepResult};
+use super::step::{BindOutcome, Driver, FlowError, Output, Protection, RefusalReason, Slots, Step, StepResult};
 use super::unprotected::UnprotectedAttempt;
 use crate::account::{AccountId, AccountState, DirectoryTime, PasswordVersion};
 use crate::store::guess_queue::Place;
@@ -53,11 +55,8 @@ pub struct Flow {
     source: Source,
     protection: Protection,
     admission: Admission,
-    /// True if the cache had an answer for this password. Only in shadow mode does a flow begin in that case.
-    was_remembered: bool,
     is_second_try: bool,
-    /// In shadow mode, whether `Enforce` would have kept the bind from the directory.
-    would_be_refused: Option<bool>,
+    shadow: Shadow,
     /// Identical binds wait for as long as the flow holds it.
     lease: Option<Lease>,
     /// Held while the bind waits in a queue of the limit on guessing, and while others may have to wait there for it.
@@ -169,6 +168,7 @@ struct FlowContext<'a, D: Driver> {
 }
 
 /// The result of the first lookup.
+#[must_use = "an open flow must reach its last step, or be abandoned"]
 pub enum FirstLookup<Ticket> {
     /// The same password has failed for this name, and this was the answer.
     Remembered(Arc<Verdict>),
@@ -210,7 +210,7 @@ impl Flow {
             (Stage::CountingFailedGuess(error), StepResult::Read(read)) => bind.count_and_fail(error, read.as_ref()),
             (Stage::AwaitingIdentical, StepResult::Released(release)) => bind.on_released(release),
             (Stage::Rechecking(remembered), StepResult::Read(read)) => bind.on_rechecked(remembered, read.as_ref()),
-            (Stage::AskingOwner, StepResult::OwnerAnswered(permit)) => bind.on_owner_answered(permit),
+            (Stage::AskingOwner, StepResult::OwnerAnswered(answer)) => bind.on_owner_answered(answer),
             (Stage::Locking(_), StepResult::Locked(result)) => bind.on_locked(result),
             (Stage::Locking(read), StepResult::LockedWithoutWaiting) => bind.on_locked_at_once(read),
             (Stage::TakingSlot, StepResult::Slot(result, rate)) => bind.on_slot_taken(result, rate),
@@ -238,7 +238,7 @@ impl Flow {
         self.stage = Stage::Ended;
         self.leave_queue(cache, out);
         let Some(lease) = self.lease.take() else { return };
-        out.settlement = Some(Settlement::unanswered(self.would_be_refused));
+        out.outcome = Some(BindOutcome::unanswered(self.shadow.would_be_refused()));
         out.add(cache.settle(lease, Outcome::Fault, now));
     }
 
@@ -265,9 +265,10 @@ impl Flow {
         &self.credential
     }
 
+    /// Returns true if the cache had an answer for this password. Only in shadow mode does a flow begin in that case.
     #[must_use]
     pub fn was_remembered(&self) -> bool {
-        self.was_remembered
+        self.shadow == Shadow::WouldAnswerFromCache
     }
 
     /// Returns true if the flow has refused a password that the directory has not refused, and that may be right.
@@ -350,7 +351,9 @@ impl<D: Driver> FlowContext<'_, D> {
         let (cache, request, Some(lease)) = (self.cache, self.driver.request(), &mut self.flow.lease) else {
             return false;
         };
-        let has_changed = cache.rehash(lease, || Some(cache.credential(request.version, request.name, request.secret)));
+        let hasher = cache.hasher();
+        let has_changed =
+            hasher.rehash(lease, || Some(hasher.credential(request.version, request.name, request.secret)));
         self.flow.credential = *lease.credential();
         has_changed
     }
@@ -361,13 +364,13 @@ impl<D: Driver> FlowContext<'_, D> {
     /// password, and their phones go on sending it, that would look like spraying. Nor is a failure at a locked
     /// account, because the directory may refuse the right password too.
     fn evidence_of_guess(&self, is_account_locked: bool) -> Option<SprayEvidence> {
-        let counts = !is_account_locked && !self.cache.was_right(&self.flow.credential);
+        let counts = !is_account_locked && !self.cache.shards().was_right(&self.flow.credential);
         counts.then(|| SprayEvidence::Guess(self.flow.account()))
     }
 
     /// Ends the flow if an identical bind has failed while this one waited.
     fn refuse_if_failed_meanwhile(&mut self) -> Option<Step<D::Ticket>> {
-        let verdict = self.cache.stored_verdict(&self.flow.credential, self.now)?;
+        let verdict = self.cache.shards().stored_verdict(&self.flow.credential, self.now)?;
         Some(self.refuse(verdict, RefusalReason::Coalesced))
     }
 

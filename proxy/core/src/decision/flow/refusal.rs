@@ -78,7 +78,7 @@ impl<D: Driver> FlowContext<'_, D> {
         let selected = self.flow.admission.record_key.map(|(record_key, _)| record_key);
         let record_key = selected.or_else(|| Some(self.cache.record_of(&self.flow.credential)?.0))?;
         let record = self.cache.record(record_key);
-        let password = self.cache.password_tags(record_key, self.secret());
+        let password = self.cache.hasher().password_tags(record_key, self.secret());
         let held = record.held(password)?;
         let Some((at, failed)) = record.failure(password) else { return Some(true) };
         Some(at < held.at && failed.presented.version != held.presented.version)
@@ -105,6 +105,7 @@ pub(super) fn wrong_password<W>(cache: &BindCache<W>, credential: &Credential, k
 ///
 /// Only this member counts the hits, and a flush deletes them. Without the mark, the phone's old password would be new
 /// again after a flush, and take the attempt that the help desk meant for Alice.
+#[must_use = "effects must be published"]
 pub(super) fn mark_stale_if_from_device<W>(
     cache: &BindCache<W>,
     credential: &Credential,
@@ -112,9 +113,9 @@ pub(super) fn mark_stale_if_from_device<W>(
     threshold: u32,
 ) -> Option<StoreEffect> {
     let (record_key, record) = cache.record_of(credential)?;
-    let password = cache.password_tags(record_key, secret);
+    let password = cache.hasher().password_tags(record_key, secret);
     let (at, failed) = record.failure(password)?;
-    if failed.presented.is_stale || tries(&record, password, cache.hits(credential)) < threshold {
+    if failed.presented.is_stale || tries(&record, password, cache.shards().hits(credential)) < threshold {
         return None;
     }
     // Adding an event would copy the record while we still hold it.

@@ -11,12 +11,12 @@ use crate::account::{
     PasswordVersion,
 };
 use crate::decision::account_lock::AccountLock;
-use crate::decision::ask_owner::Permit;
+use crate::decision::ask_owner::OwnerAnswer;
 use crate::decision::flow::{FirstLookup, Flow};
 use crate::decision::judge::{AccountView, Forecast, Stop};
 use crate::decision::login_queue::LoginRate;
 use crate::decision::step::{
-    Driver, FlowError, Output, Protection, RefusalReason, Request, Settlement, SlotResult, Slots, SprayCheck, Step,
+    BindOutcome, Driver, FlowError, Output, Protection, RefusalReason, Request, SlotResult, Slots, SprayCheck, Step,
     StepResult,
 };
 use crate::decision::unprotected::UnprotectedAttempt;
@@ -61,7 +61,7 @@ pub(super) struct LastBind {
     pub(super) account_to_pin: Option<AccountId>,
     pub(super) login_queue_key: Option<RecordKey>,
     pub(super) slots: Option<Slots>,
-    pub(super) settlement: Option<Settlement>,
+    pub(super) outcome: Option<BindOutcome>,
     pub(super) refusal: Option<RefusalReason>,
     pub(super) new_stop: Option<Stop>,
     pub(super) spray_evidence: Option<SprayEvidence>,
@@ -156,7 +156,7 @@ impl Site {
 
     pub(super) fn flush(&mut self) {
         self.wait(0.01);
-        self.cache.flush(FlushScope::Name(b"a"), self.now);
+        let _ = self.cache.flush(FlushScope::Name(b"a"), self.now);
     }
 
     pub(super) fn record(&self) -> Arc<Record> {
@@ -180,7 +180,7 @@ impl Site {
             reserve,
             extra_guesses: self.protection.guess_limit(),
             purged_at,
-            flushed_all_at: self.cache.flushed_all().tick(),
+            flushed_all_at: self.cache.shards().flushed_all().tick(),
             last_login,
             now: self.now,
         })
@@ -197,7 +197,7 @@ impl Site {
     pub(super) fn bind(&mut self, name: &str, password: &str) -> String {
         self.wait(0.01);
         self.last = LastBind::default();
-        let credential = self.cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+        let credential = self.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
         let (out, source) = (&mut Output::default(), Source::from(IpAddr::from([10, 0, 0, self.source])));
         let begun = Flow::begin(&(&*self, name, password), &credential, source, self.protection.clone(), out);
         let (mut flow, mut step) = match begun {
@@ -220,7 +220,7 @@ impl Site {
 
     fn perform(&mut self, step: Step<()>, flow: &Flow, password: &str, is_sent: bool) -> (String, Option<StepResult>) {
         let (words, happened) = match step {
-            Step::AskOwner => ("owner", Some(StepResult::OwnerAnswered(Permit::Go))),
+            Step::AskOwner => ("owner", Some(StepResult::OwnerAnswered(OwnerAnswer::Go))),
             Step::Lock { lock, after } => {
                 self.wait(after.as_secs_f64());
                 let pause = if after.is_zero() { "" } else { "wait " };
@@ -243,9 +243,9 @@ impl Site {
                 self.last.was_remembered = flow.was_remembered();
                 ("send", Some(StepResult::Answered(self.answer(password))))
             }
-            Step::PassAnswer(settlement) => {
-                (self.last.clock_sample, self.last.login_queue_key) = (settlement.clock_sample, flow.login_queue_key());
-                (self.last.settlement, self.last.spray_evidence) = (Some(settlement), flow.spray_evidence());
+            Step::PassAnswer(outcome) => {
+                (self.last.clock_sample, self.last.login_queue_key) = (outcome.clock_sample, flow.login_queue_key());
+                (self.last.outcome, self.last.spray_evidence) = (Some(outcome), flow.spray_evidence());
                 ("", None)
             }
             Step::Refuse { reason, verdict: _ } => {

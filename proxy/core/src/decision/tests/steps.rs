@@ -249,8 +249,8 @@ fn shadow_mode_sends_everything_and_says_what_it_would_have_refused() {
     site.protection.is_shadow = true;
     let mut bind = |name, password| {
         assert_eq!(site.bind(name, password), "glance send");
-        let settlement = site.last.settlement.unwrap();
-        (site.last.was_remembered, settlement.would_be_refused.unwrap(), settlement.has_locked)
+        let outcome = site.last.outcome.unwrap();
+        (site.last.was_remembered, outcome.would_be_refused.unwrap(), outcome.has_locked)
     };
     assert_eq!([bind("a", "old"), bind("a", "old")], [(false, false, false), (true, true, false)]);
     assert_eq!([bind("b", "old"), bind("c", "old")], [(false, true, false); 2]);
@@ -289,8 +289,8 @@ fn neither_a_rename_nor_a_third_password_passes_for_a_flush() {
         let mut site = after_login(Site::soft(OpenLdap, 5));
         site.cache.set_policy(StorePolicy { ttl: Duration::from_secs(60), ..fixture::policy() });
         story(&mut site);
-        assert!(site.cache.purged_at(&site.cache.name_key(b"a")).is_some());
-        assert!(!site.cache.has_unused_flush(&site.cache.name_key(b"a"), site.now));
+        assert!(site.cache.shards().purged_at(&site.cache.hasher().name_key(b"a")).is_some());
+        assert!(!site.cache.has_unused_flush(&site.cache.hasher().name_key(b"a"), site.now));
     }
 }
 
@@ -374,7 +374,7 @@ fn a_bind_without_an_answer_is_no_failure() {
 fn the_names_that_were_read_lead_to_their_account() {
     let site = after_login(Site::reading(OpenLdap, 5));
     let (account, other) = (site.state.account, AccountId([9; 16]));
-    assert_eq!(site.accounts.names_of(&[account]), [(account, site.cache.name_key(b"a"))]);
+    assert_eq!(site.accounts.names_of(&[account]), [(account, site.cache.hasher().name_key(b"a"))]);
     assert!(site.accounts.names_of(&[other]).is_empty());
 }
 
@@ -413,5 +413,5 @@ fn a_failure_that_has_waited_out_a_change_holds_until_the_next_one() {
     let mut site = Site::soft(OpenLdap, 5);
     site.change_just_now("new");
     assert!(site.bind("a", "guess").contains("wait"));
-    assert_eq!(site.last.settlement.unwrap().retention, Retention::UntilChange(site.state.password_version));
+    assert_eq!(site.last.outcome.unwrap().retention, Retention::UntilChange(site.state.password_version));
 }

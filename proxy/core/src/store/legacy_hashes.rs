@@ -1,10 +1,8 @@
-//! Keeps what is known about a name under both of its hashes.
+//! Keeps what is known about a name under both its present hash and its legacy hash, that of an earlier release.
 //!
 //! The release a7f345f folds only the case of ASCII. Later ones also fold other capitals and surplus spaces, so
 //! `CN=Özlem Kaya` has two hashes, and members and state files may know it under either. Only a bind shows that two hashes
 //! belong together, so each bind copies what concerns its password from one to the other. All rules then look at one hash.
-
-use std::sync::atomic::Ordering;
 
 use super::cache::BindCache;
 use super::effect::StoreEffect;
@@ -17,23 +15,18 @@ use crate::time::Tick;
 pub(super) type Hashes = (NameKey, Digest);
 
 impl<W> BindCache<W> {
-    /// Sets whether attempts go by the hashes of a7f345f. This is necessary while a member of that release runs, because
-    /// members ask the directory once only if they agree on the hash.
-    pub fn set_hash_with_ascii_folding(&self, with_ascii_folding: bool) {
-        self.with_ascii_folding.store(with_ascii_folding, Ordering::Relaxed);
-    }
-
     /// Makes both foldings of the name say the same about this password. Call it before a decision; settling calls it
     /// again. Returns what the other members must know.
     #[inline]
-    pub fn sync_name_foldings(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
+    #[must_use = "effects must be published"]
+    pub fn sync_legacy_hashes(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
         let mut effects = Vec::new();
-        let Credential { name, digest, previous, twins: [twin, previous_twin] } = *credential;
-        if let Some(twin) = twin {
-            self.align((name, digest), twin, now, &mut effects);
+        let Credential { name, digest, previous, legacy: [legacy, previous_legacy] } = *credential;
+        if let Some(legacy) = legacy {
+            self.align((name, digest), legacy, now, &mut effects);
         }
-        if let Some((previous, twin)) = previous.zip(previous_twin) {
-            self.align(previous, twin, now, &mut effects);
+        if let Some((previous, legacy)) = previous.zip(previous_legacy) {
+            self.align(previous, legacy, now, &mut effects);
         }
         effects
     }
@@ -49,8 +42,9 @@ impl<W> BindCache<W> {
         }
     }
 
+    #[must_use = "effects must be published"]
     pub(super) fn copy_name_facts(&self, from: Hashes, to: Hashes, now: Tick) -> Option<StoreEffect> {
-        let facts = self.shard(&from.0).names.replicated_facts(&from.0)?;
+        let facts = self.shards.lock(&from.0).names.replicated_facts(&from.0)?;
         let copy = translated(&facts, from.1.password(), to);
         if copy == NameFacts::nothing(to.0) {
             return None;
@@ -59,6 +53,7 @@ impl<W> BindCache<W> {
     }
 
     /// Ends a failure that is voided by a fact about another password, which [`translated`] has to leave out.
+    #[must_use = "effects must be published"]
     pub(super) fn end_voided_failure(&self, from: Hashes, to: Hashes, now: Tick) -> Option<StoreEffect> {
         self.failure_voided_only_by(from, to, now).map(|sent| self.end_failures(&to.0, sent))
     }
@@ -66,11 +61,13 @@ impl<W> BindCache<W> {
     /// Returns when the attempt began whose failure counts under `to`, although the facts under `from` void it.
     pub(super) fn failure_voided_only_by(&self, from: Hashes, to: Hashes, now: Tick) -> Option<Tick> {
         let sent = self.failure(&to.0, &to.1, now)?.stamp.at();
-        let counts =
-            |(name, digest): Hashes| self.shard(&name).names.status_of(&name, &digest, sent) == FailureStatus::Valid;
+        let counts = |(name, digest): Hashes| {
+            self.shards.lock(&name).names.status_of(&name, &digest, sent) == FailureStatus::Valid
+        };
         (!counts(from) && counts(to)).then_some(sent)
     }
 
+    #[must_use = "effects must be published"]
     fn copy_failure(&self, from: Hashes, (name, digest): Hashes, now: Tick) -> Option<StoreEffect> {
         let failure = self.failure(&from.0, &from.1, now)?;
         if self.failure(&name, &digest, now).is_some_and(|known| known.stamp >= failure.stamp) {
@@ -79,6 +76,7 @@ impl<W> BindCache<W> {
         self.merge_copy(Fact::Failure(FailureFact { name, digest, ..failure }), now)
     }
 
+    #[must_use = "effects must be published"]
     pub(super) fn merge_copy(&self, fact: Fact, now: Tick) -> Option<StoreEffect> {
         self.merge(&fact, now).changed.then(|| StoreEffect::Derived(Box::new(fact)))
     }
