@@ -103,7 +103,7 @@ pub async fn reach(dialer: &Arc<Dialer>, settings: &Settings, relays: &Relays, l
         })
     };
     let asked: Vec<_> = targets.iter().map(ask).collect();
-    let relayed = relays.reach(dialer, longest);
+    let relayed = relays.check_connectivity(dialer, longest);
     let mut findings: Vec<_> = targets.upstreams().iter().flat_map(|upstream| discovery_findings(upstream)).collect();
     for asking in asked {
         findings.extend(asking.await.unwrap_or_else(|error| vec![task_failed(&error)]));

@@ -1,6 +1,5 @@
 //! Event loops, sockets, byte streams and name resolution.
 
-pub mod carry;
 pub mod descriptors;
 pub mod event_loop;
 pub(crate) mod linux_options;
@@ -9,3 +8,4 @@ pub mod proxy_protocol;
 pub(crate) mod records;
 pub mod resolve;
 pub mod stream;
+pub mod tunnel;

@@ -40,7 +40,7 @@ refusals! {
         "no directory server can be reached; `bindproxy status` says why";
     ConnectionLost: UNAVAILABLE, "the connection to the directory was lost",
         "its connection to the directory was lost; see the directory's log";
-    RetrialFailed: UNAVAILABLE, "the directory server that takes writes cannot log you in; try again",
+    CanaryLoginFailed: UNAVAILABLE, "the directory server that takes writes cannot log you in; try again",
         "it is a writer's login, tried at a sick server with a better priority; `bindproxy status` says what that lacks";
     TimedOut: UNAVAILABLE, "the directory did not answer in time",
         "the directory did not answer within upstreamPolicy.requestTimeoutSeconds; raise that, or see the directory's log";

@@ -1,8 +1,8 @@
 //! Relays: listeners that pass every byte on to a server of any protocol.
 //!
 //! A client gets the first target that answers ([`dial`]), in the order of the strategy ([`targets`]). Then its bytes
-//! are carried until both sides have finished ([`session`]). A target that refuses or is silent is left out until it
-//! answers again ([`target`], [`probe`]).
+//! pass through a tunnel until both sides have finished ([`session`]). A target that refuses or is silent is left out
+//! until it answers again ([`target`], [`probe`]).
 
 mod dial;
 pub mod probe;
@@ -82,12 +82,12 @@ impl Relays {
 
     /// Connects to every target once, to all at the same time. Returns where each is, and the error if it does not
     /// answer within its `connectTimeoutSeconds`, or within `longest` if that is shorter.
-    pub fn reach(
+    pub fn check_connectivity(
         &self,
         dialer: &Arc<Dialer>,
         longest: Duration,
     ) -> Vec<(String, JoinHandle<Result<(), ConnectError>>)> {
-        let mut reached = Vec::new();
+        let mut checks = Vec::new();
         for relay in &self.0 {
             let targets = relay.targets.load_full();
             let limit = targets.config.connect_timeout_seconds.duration().min(longest);
@@ -95,10 +95,10 @@ impl Relays {
                 let place = format!("{}/{} ({})", relay.name, target.name, target.endpoint);
                 let (dialer, targets, target) = (dialer.clone(), targets.clone(), target.clone());
                 let connecting = async move { dial::connect(&dialer, &targets, &target, None, limit).await.map(drop) };
-                reached.push((place, tokio::spawn(connecting)));
+                checks.push((place, tokio::spawn(connecting)));
             }
         }
-        reached
+        checks
     }
 
     /// Builds the targets of a new configuration. Targets that keep their name and address keep their health.

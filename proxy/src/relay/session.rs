@@ -1,4 +1,4 @@
-//! Carries one client's bytes to a target and back.
+//! Tunnels one client's bytes to a target and back.
 
 use std::future::poll_fn;
 use std::io;
@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use super::Relay;
 use super::dial::{Choice, Connection};
-use crate::net::carry::{Broken, Exchange};
 use crate::net::proxy_protocol::Ends;
 use crate::net::stream::Transport;
+use crate::net::tunnel::{Broken, Tunnel};
 use crate::refusal::{Closing, End};
 use crate::worker::Worker;
 use crate::worker::sessions::{Command, Phase, SessionHandle};
@@ -41,15 +41,15 @@ impl Relay {
             let Some(Connection { stream: mut target, _counted }) = Box::pin(choice.connect(dialer)).await else {
                 return Closing::NoRelayTarget.into();
             };
-            let mut carrying = Carrying {
+            let mut session = RelaySession {
                 relay: self,
                 worker,
                 handle: &handle,
                 idle_limit: choice.targets.config.idle_timeout_seconds.duration(),
-                exchange: Exchange::default(),
+                tunnel: Tunnel::default(),
             };
-            handle.limit_idle(carrying.idle_limit);
-            match poll_fn(|cx| carrying.poll(cx, &mut client, &mut target)).await {
+            handle.limit_idle(session.idle_limit);
+            match poll_fn(|cx| session.poll(cx, &mut client, &mut target)).await {
                 Outcome::Regular(end) => return end,
                 Outcome::Cut => {
                     client.reset();
@@ -62,7 +62,7 @@ impl Relay {
                 }
                 // The target accepted the connection and ended before it served it, for example in a restart. The
                 // client has noticed nothing yet.
-                Outcome::TargetBroke if !carrying.exchange.has_begun() => {}
+                Outcome::TargetBroke if !session.tunnel.has_begun() => {}
                 Outcome::TargetBroke => {
                     client.reset();
                     return Closing::RelayTargetLost.into();
@@ -73,15 +73,15 @@ impl Relay {
 }
 
 /// A client and a target that are connected.
-struct Carrying<'a> {
+struct RelaySession<'a> {
     relay: &'a Relay,
     worker: &'a Worker,
     handle: &'a SessionHandle,
     idle_limit: Duration,
-    exchange: Exchange,
+    tunnel: Tunnel,
 }
 
-impl Carrying<'_> {
+impl RelaySession<'_> {
     fn poll(&mut self, cx: &mut Context<'_>, client: &mut Transport, target: &mut Transport) -> Poll<Outcome> {
         match self.handle.take_command() {
             Some(Command::CloseIdle) => return Poll::Ready(Outcome::Regular(Closing::RelayIdle.into())),
@@ -98,17 +98,17 @@ impl Carrying<'_> {
             )
             | None => {}
         }
-        let carried = match self.exchange.carry(cx, client, target, &mut self.worker.scratch.borrow_mut().read) {
-            Ok(carried) => carried,
+        let transferred = match self.tunnel.transfer(cx, client, target, &mut self.worker.scratch.borrow_mut().read) {
+            Ok(transferred) => transferred,
             Err(Broken::Client(error)) => return Poll::Ready(Outcome::ClientBroke(error)),
             Err(Broken::Server) => return Poll::Ready(Outcome::TargetBroke),
         };
-        if carried.any {
-            self.relay.metrics.received.inc_by(carried.from_client as u64);
-            self.relay.metrics.sent.inc_by(carried.to_client as u64);
+        if transferred.any {
+            self.relay.metrics.received.inc_by(transferred.from_client as u64);
+            self.relay.metrics.sent.inc_by(transferred.to_client as u64);
             self.handle.touch(self.worker.now());
         }
-        match (self.exchange.client_has_finished(), self.exchange.server_has_finished()) {
+        match (self.tunnel.client_has_finished(), self.tunnel.server_has_finished()) {
             (true, true) => return Poll::Ready(Outcome::Regular(End::Client)),
             (true, false) | (false, true) if self.idle_limit.is_zero() => self.handle.limit_idle(HALF_CLOSED_TIMEOUT),
             (true, false) | (false, true | false) => {}

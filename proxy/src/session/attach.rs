@@ -51,7 +51,7 @@ impl Session {
 
     /// Returns whether an anonymous session should give its connection back before the next request. A firewall may
     /// have forgotten a connection that was idle for so long, and the request would be lost on it. The pool probes such
-    /// a connection before it lends it again.
+    /// a connection at its next checkout.
     pub(super) fn should_return_connection_for_probe(&self, now: ProcessTick) -> bool {
         self.login == Login::Anonymous
             && self.attached.as_ref().is_some_and(|attached| attached.is_due_for_probe(now))
@@ -209,7 +209,7 @@ impl Session {
     /// the waiting binds could hold all connections of the pool, and the bind that they wait for would get none.
     pub(super) fn prepare_to_wait(&mut self) -> Duration {
         self.declare_server_state();
-        // Keep a connection with an unfinished paged search. The pool would close it instead of lending it, and the
+        // Keep a connection with an unfinished paged search. The pool would close it instead of reusing it, and the
         // client may ask for the next page after its bind.
         if !self.attached.as_ref().is_some_and(Attachment::has_server_side_state) {
             self.become_anonymous();

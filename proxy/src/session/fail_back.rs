@@ -31,7 +31,7 @@ impl Session {
         );
         if is_write && matches!(result, code::REFERRAL | code::UNWILLING_TO_PERFORM) && self.may_get_better_server() {
             self.worker.pool.report_refused_write();
-            self.invite_to_retrial();
+            self.choose_as_canary();
             self.handle.start_failing_back(self.worker.now());
         }
     }
@@ -39,7 +39,7 @@ impl Session {
     /// Returns true if the client should be disconnected now, so that its next connection goes to the better server.
     pub(super) fn is_due_to_fail_back(&self, now: ProcessTick) -> bool {
         let Some(since) = self.handle.failing_back_since() else { return false };
-        if !self.has_better_server() && !self.invite_to_retrial() {
+        if !self.has_better_server() && !self.choose_as_canary() {
             self.handle.stop_failing_back();
             // The primary is still away. Keep watching, so that the client leaves as soon as the primary is back, and
             // not only after another of its writes has failed.
@@ -58,11 +58,11 @@ impl Session {
     /// A primary whose access rules hide its entries from the health check looks like an empty replica. It is skipped,
     /// so no login could ever show that it has the data. The test is risked only with a client that needs to write, and
     /// so cannot work at the standby anyway.
-    pub(super) async fn attach_for_retrial(&mut self, bind: &Bind) -> bool {
-        if !self.may_be_retrial() {
+    pub(super) async fn attach_for_canary_login(&mut self, bind: &Bind) -> bool {
+        if !self.may_be_canary() {
             return false;
         }
-        let Some(own) = self.worker.pool.checkout_for_retrial(bind).await else { return false };
+        let Some(own) = self.worker.pool.checkout_for_canary_login(bind).await else { return false };
         self.login = Login::Anonymous;
         self.detach();
         self.attached = Some(Attachment::Own(own, None));
@@ -70,14 +70,14 @@ impl Session {
     }
 
     /// A client with one connection for its whole life cannot change servers at a bind.
-    fn may_be_retrial(&self) -> bool {
+    fn may_be_canary(&self) -> bool {
         self.dedicated.is_none()
     }
 
     /// Returns true if the client's next login will test a primary that looks empty.
-    fn invite_to_retrial(&self) -> bool {
+    fn choose_as_canary(&self) -> bool {
         let (Login::Bound(name), Some(attached)) = (&self.login, &self.attached) else { return false };
-        self.may_be_retrial() && self.worker.pool.invite_writer(name, attached.target())
+        self.may_be_canary() && self.worker.pool.choose_canary(name, attached.target())
     }
 
     fn may_get_better_server(&self) -> bool {

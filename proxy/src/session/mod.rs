@@ -2,11 +2,10 @@
 //!
 //! A pass over the two sockets ([`pump`]) moves requests ([`requests`]) and answers ([`responses`]). Work that has to
 //! wait is a [`Step`] with a module of its own: a bind ([`bind`]), StartTLS ([`start_tls`]), getting an upstream
-//! connection ([`attach`]), a SASL security layer ([`carry`]), closing ([`close`]).
+//! connection ([`attach`]), a SASL security layer ([`tunnel`]), closing ([`close`]).
 
 pub mod attach;
 pub mod bind;
-pub mod carry;
 pub mod client_address;
 mod client_side;
 pub mod close;
@@ -26,6 +25,7 @@ mod searches;
 mod sharing;
 pub mod start_tls;
 pub mod state;
+pub mod tunnel;
 mod write_barrier;
 mod write_effects;
 
@@ -115,7 +115,7 @@ pub enum Step {
     /// The next request, which has this header, needs an upstream connection.
     Attach(Peek, Class),
     /// The client uses a SASL security layer, so its bytes are no longer LDAP.
-    Carry,
+    Tunnel,
     /// The upstream connection is lost, for this reason.
     UpstreamLost(String),
     Commanded(Command),
@@ -219,7 +219,7 @@ impl Session {
             }
             Step::StartTls { message_id } => self.start_tls(message_id).await,
             Step::Attach(request, class) => self.attach_for(&request, class).await,
-            Step::Carry => self.carry().await,
+            Step::Tunnel => self.tunnel().await,
             Step::UpstreamLost(detail) => self.lose_upstream(&detail),
             Step::Commanded(command) => self.obey(command).await,
         };

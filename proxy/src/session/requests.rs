@@ -82,7 +82,7 @@ impl Session {
                 Ok(Some(peek)) if rest.len() < peek.total => break,
                 Ok(Some(peek)) => peek,
                 Err(FrameError::NotASequence { .. }) if self.login == Login::OpaqueMaybeWrapped => {
-                    return Taken { bytes: at, step: Some(Step::Carry), saw_bind };
+                    return Taken { bytes: at, step: Some(Step::Tunnel), saw_bind };
                 }
                 Err(FrameError::TooLong { total, limit: _ }) => {
                     let closing =

@@ -41,7 +41,7 @@ impl Attachment {
         }
     }
 
-    /// Keeps the connection from being shared, and from being lent again. Returns whether it could have been shared.
+    /// Keeps the connection from being shared, and from being reused. Returns whether it could have been shared.
     pub fn make_unshareable(&mut self) -> bool {
         let Self::Own(own, membership) = self else { return false };
         own.connection.server_state = ServerState::Lasting;
@@ -132,7 +132,7 @@ impl Attachment {
         }
     }
 
-    /// Prevents the connection from being lent to another session.
+    /// Prevents the connection from being reused by another session.
     pub fn taint(&mut self) {
         match self {
             Self::Own(own, _) => own.connection.taint(),

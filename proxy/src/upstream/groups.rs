@@ -16,8 +16,8 @@ use super::shared::channel::Channel;
 use super::shared::group::anonymous::Found;
 use super::shared::group::{Group, Kind, Limits, Resources};
 use super::shared::membership::Membership;
+use super::shared::pool_pressure;
 use super::shared::queue::Serial;
-use super::shared::relief;
 use crate::codec::bind::Bind;
 use crate::config::SharingMode;
 
@@ -91,7 +91,7 @@ impl Groups {
                 }
                 membership = Some(member);
             }
-            if !(relief::may_free_slot(&self.resources, own.target())
+            if !(pool_pressure::may_free_slot(&self.resources, own.target())
                 && pool.keep_when_slot_is_free(&mut own, kind).await)
             {
                 return Err(pool.take_away(*own));
@@ -107,8 +107,8 @@ impl Groups {
     }
 
     /// Makes sessions share while connections are short. Never returns.
-    pub async fn relieve(&self) {
-        relief::run(&self.resources).await;
+    pub async fn watch_pool_pressure(&self) {
+        pool_pressure::run(&self.resources).await;
     }
 
     /// Returns whether the servers have room for a connection for each anonymous listing, and the mode lets it be used.

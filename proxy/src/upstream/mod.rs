@@ -2,8 +2,8 @@
 //!
 //! [`targets`] has the servers of one configuration, in the order of [`select`]; [`discover`] finds those that DNS lists.
 //! What all workers know about a server is in [`server`]. [`check`] watches it, and [`health`] judges what checks and clients
-//! find there. A [`connection`] belongs to one worker, whose [`pool`] lends it. A session uses an exclusive or a [`shared`]
-//! one as its [`attachment`]. [`reader`] reads the state of accounts.
+//! find there. A [`connection`] belongs to one worker, and is checked out from its [`pool`]. A session uses an
+//! exclusive or a [`shared`] one as its [`attachment`]. [`reader`] reads the state of accounts.
 
 pub(crate) mod attachment;
 pub(crate) mod check;

@@ -263,7 +263,7 @@ impl Worker {
     /// Runs until [`Order::Stop`].
     pub async fn run(self: Rc<Self>, mut inbox: mpsc::UnboundedReceiver<Message>) {
         let worker = self.clone();
-        tokio::task::spawn_local(async move { worker.groups.relieve().await });
+        tokio::task::spawn_local(async move { worker.groups.watch_pool_pressure().await });
         let mut sweep = tokio::time::interval(SWEEP_INTERVAL);
         sweep.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {

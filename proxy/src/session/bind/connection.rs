@@ -140,7 +140,7 @@ impl BindExchange<'_> {
     /// Keeps the connection if the client has logged in on it.
     ///
     /// After a bind, an anonymous session keeps no connection: the one that carried the bind may still have an earlier
-    /// identity. The pool makes it anonymous before it lends it for anything but a simple bind.
+    /// identity. The pool makes it anonymous before it is checked out for anything but a simple bind.
     ///
     /// # Errors
     /// The login has no connection, because the next bind of another client needs it.

@@ -43,9 +43,9 @@ impl BindExchange<'_> {
         let worker = self.session.worker.clone();
         let serial = worker.groups.next_serial();
         // Boxed, because these rare steps would enlarge the state of every login.
-        let is_retrial =
-            worker.pool.has_server_that_looks_empty() && Box::pin(self.session.attach_for_retrial(bind)).await;
-        if !is_retrial {
+        let is_canary =
+            worker.pool.has_server_that_looks_empty() && Box::pin(self.session.attach_for_canary_login(bind)).await;
+        if !is_canary {
             self.attach(Need::SimpleBind).await?;
         }
         if let Some(dedicated) = &mut self.session.dedicated {
@@ -85,9 +85,9 @@ impl BindExchange<'_> {
                 let upstream = attached.target().name.clone();
                 // This bind tested a server that looks empty. If it really is, it refuses right passwords too. So the
                 // client gets `unavailable` (52) and tries again, and no failure is remembered.
-                if is_retrial && !Box::pin(worker.pool.finish_retrial(attached, bind, refused_at.is_none())).await {
+                if is_canary && !Box::pin(worker.pool.finish_canary_login(attached, bind, refused_at.is_none())).await {
                     self.session.attached = None;
-                    return Err(Refusal::RetrialFailed.into());
+                    return Err(Refusal::CanaryLoginFailed.into());
                 }
                 Ok(Answer { message: stripped.unwrap_or(message), verdict, upstream, refused_at, serial })
             }

@@ -1,5 +1,5 @@
 //! Binds that only the directory understands: SASL, and authentication choices that the proxy does not know (NTLM to
-//! Active Directory). All steps of a login are forwarded on one connection, which is never lent again. The answers are
+//! Active Directory). All steps of a login are forwarded on one connection, which is never reused. The answers are
 //! never cached.
 
 use std::time::Duration;

@@ -184,7 +184,7 @@ impl Round {
     }
 
     /// Probes the connection from the last check. At a server that is far away, it stands for the idle connections of
-    /// clients: while it lives, no firewall has dropped them all, and they may be lent without a probe.
+    /// clients: while it lives, no firewall has dropped them all, and they may be checked out without a probe.
     async fn has_survived(&self, kept: &mut UpstreamConnection) -> bool {
         let is_alive = kept.probe(self.limit()).await.is_ok();
         if is_alive && !kept.is_clean() {

@@ -192,7 +192,7 @@ pub struct ConnectOptions {
 
 /// Opens a connection for a client. After `head_start`, it has begun with every address that it tries.
 ///
-/// In two cases the connection must answer a read of the rootDSE before it is lent:
+/// In two cases the connection must answer a read of the rootDSE before it is checked out:
 /// - Its address has never answered a check. The host name may have started to lead to this proxy a moment ago, and
 ///   then every request sent there would come back.
 /// - The server has failed lately. The kernel accepts connections for a frozen server too, and once a bind is written,

@@ -9,11 +9,12 @@ use crate::codec::code;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BoundAs {
     Anonymous,
-    /// A user. The connection may be lent for a simple bind, or for anything after an anonymous bind.
+    /// A user. The connection may be checked out for a simple bind, or for anything after an anonymous bind.
     Somebody,
-    /// The proxy's own reader account. No client may act as it, so the connection is lent like one of `Somebody`.
+    /// The proxy's own reader account. No client may act as it, so the connection is checked out like one of
+    /// `Somebody`.
     Reader(ReaderId),
-    /// The proxy cannot tell, or the connection holds state that the next session would notice. It is never lent again.
+    /// The proxy cannot tell, or the connection holds state that the next session would notice. It is never reused.
     Unknown,
 }
 
@@ -66,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_proxy_cannot_read_is_never_lent_again() {
+    fn what_the_proxy_cannot_read_is_never_reused() {
         let bind = |version, authentication| {
             let parsed = BindRequest { version, name: b"", authentication, controls: Controls::default() };
             Bind::new(&[], 1, Some(&parsed))

@@ -170,7 +170,7 @@ impl UpstreamConnection {
         !self.address.is_healthy() && self.target.state.addresses.may_be_healthy()
     }
 
-    /// Returns whether the connection must not be lent, because of what is known about its address.
+    /// Returns whether the connection must not be checked out, because of what is known about its address.
     pub(super) fn has_bad_address(&self) -> bool {
         self.has_better_address() || (!self.address.is_healthy() && self.address.health().is_untrusted())
     }
@@ -186,7 +186,7 @@ impl UpstreamConnection {
         self.bound_as == BoundAs::Reader(reader)
     }
 
-    /// Prevents the connection from being lent to another session.
+    /// Prevents the connection from being reused by another session.
     pub fn taint(&mut self) {
         self.bound_as = BoundAs::Unknown;
     }
@@ -203,8 +203,8 @@ impl UpstreamConnection {
         self.count_as(PoolState::Idle);
     }
 
-    /// Marks the connection as lent.
-    pub(crate) fn lend(&mut self) {
+    /// Marks the connection as checked out.
+    pub(crate) fn mark_checked_out(&mut self) {
         self.count_as(PoolState::Busy);
         self.is_surplus = false;
     }
@@ -260,7 +260,7 @@ impl UpstreamConnection {
     /// is read to its end, because whatever stayed on the connection would reach the client that gets it next.
     ///
     /// # Errors
-    /// The connection is never lent again.
+    /// The connection is never reused.
     pub(super) async fn search(
         &mut self,
         request: &[u8],
@@ -364,7 +364,7 @@ impl UpstreamConnection {
     /// can make a connection anonymous.
     ///
     /// # Errors
-    /// The directory may have counted the bind. The connection is never lent again.
+    /// The directory may have counted the bind. The connection is never reused.
     pub async fn bind_with(
         &mut self,
         bind: &Bind,

@@ -150,8 +150,8 @@ impl AddressHealth {
 
     /// Returns true if it is down because TLS fails, for example with a certificate that has expired.
     ///
-    /// Its pooled connections are then no longer lent. They still work, so they would go on carrying passwords to a
-    /// server that the proxy no longer trusts, and hide the problem until the last of them closes.
+    /// Its pooled connections are then no longer checked out. They still work, so they would go on carrying passwords
+    /// to a server that the proxy no longer trusts, and hide the problem until the last of them closes.
     #[must_use]
     pub fn is_untrusted(&self) -> bool {
         self.outage.is_some_and(|outage| outage.is_down && outage.last == Failure::Tls)
@@ -185,8 +185,8 @@ impl AddressHealth {
 
     /// Returns true if this login has failed here, and should show at another server whose fault that was.
     #[must_use]
-    pub fn needs_detour(&self, login: LoginHash) -> bool {
-        self.failed_logins.needs_detour(login)
+    pub fn needs_redispatch(&self, login: LoginHash) -> bool {
+        self.failed_logins.needs_redispatch(login)
     }
 
     /// Returns what the server shows at this moment.

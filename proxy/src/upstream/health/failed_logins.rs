@@ -5,7 +5,7 @@
 //! looks like three people who ignore their second factor, and a read-only domain controller that is cut off answers "no
 //! logon server" just as all controllers do for a trusted domain that is down. Skipping a healthy primary for that would send
 //! everybody's writes to a read-only standby. So only the logins that have failed go to another server when their clients
-//! repeat them (a *detour*). The first server is ejected as sick only if the other one accepts such a login.
+//! repeat them (a *redispatch*). The first server is ejected as sick only if the other one accepts such a login.
 
 use std::collections::VecDeque;
 use std::mem::discriminant;
@@ -19,19 +19,19 @@ use crate::codec::code;
 use crate::config::HealthCheck;
 
 const MAX_TRACKED_LOGINS: usize = 64;
-/// So many answers "no logon server" begin the detours. They need not come in a row, because a controller that is cut
-/// off still accepts the passwords that it has cached.
+/// So many answers "no logon server" start the redispatching. They need not come in a row, because a controller that is
+/// cut off still accepts the passwords that it has cached.
 const MIN_UNCHECKED_LOGINS: u32 = 3;
 /// A failure is forgotten after this time unless many logins are failing. Alice's old password from this morning is no
 /// evidence about an outage at noon.
 const FAILURE_LIFETIME: Duration = Duration::from_secs(60);
-/// While many logins are failing, each is kept for this long. The proxy never repeats a bind itself, so the detour has
-/// to wait until the client tries again, which a mail program does only every few minutes.
-const DETOUR_LIFETIME: Duration = Duration::from_secs(600);
+/// While many logins are failing, each is kept for this long. The proxy never repeats a bind itself, so the redispatch
+/// has to wait until the client tries again, which a mail program does only every few minutes.
+const REDISPATCH_LIFETIME: Duration = Duration::from_secs(600);
 /// How long an ejected server is skipped. A health check has no user's password, so it cannot see that the password
 /// backend works again. Without this limit the server would never get the login that shows it.
 const EJECTION_TIME: Duration = Duration::from_secs(60);
-/// For this long after the ejection, a single failed login ejects the server again, without a detour. Otherwise a
+/// For this long after the ejection, a single failed login ejects the server again, without a redispatch. Otherwise a
 /// lasting outage would fail everybody's logins once a minute, until some client happened to repeat one.
 const PROBATION_TIME: Duration = Duration::from_secs(30);
 
@@ -94,7 +94,7 @@ impl FailedLogins {
     }
 
     /// Returns true if this login should go to another server.
-    pub(super) fn needs_detour(&self, login: LoginHash) -> bool {
+    pub(super) fn needs_redispatch(&self, login: LoginHash) -> bool {
         self.suspected_sickness(login).is_some()
     }
 
@@ -131,7 +131,7 @@ impl FailedLogins {
     pub(super) fn failed_elsewhere(&mut self, login: LoginHash, now: ProcessTick) {
         // Failures during the ejection are noted too. A phone with an old password fails at the standby then, and later
         // at the primary, which is on probation. That must not eject the primary again.
-        if self.needs_detour(login) || self.sickness().is_some() {
+        if self.needs_redispatch(login) || self.sickness().is_some() {
             self.remember(FailedLogin { login, symptom: None, at: now });
         }
     }
@@ -141,7 +141,7 @@ impl FailedLogins {
         let mut logins = std::mem::take(&mut self.logins);
         logins.retain(|it| {
             let is_one_of_many = it.symptom.is_some_and(|symptom| self.is_frequent(symptom));
-            now.since(it.at) < if is_one_of_many { DETOUR_LIFETIME } else { FAILURE_LIFETIME }
+            now.since(it.at) < if is_one_of_many { REDISPATCH_LIFETIME } else { FAILURE_LIFETIME }
         });
         self.logins = logins;
         self.ejection = self
@@ -172,8 +172,9 @@ impl FailedLogins {
 
     fn eject(&mut self, sickness: Sickness, now: ProcessTick) {
         self.ejection = Some(Ejection { sickness, at: now, is_on_probation: false });
-        // Forget the logins that would take a detour. After the ejection they must come to this server again. Otherwise
-        // the other server would accept them once more, and this one would be ejected without having been tried.
+        // Forget the logins that would be redispatched. After the ejection they must come to this server again.
+        // Otherwise the other server would accept them once more, and this one would be ejected without having been
+        // tried.
         self.logins.retain(|it| it.symptom.is_none());
     }
 
@@ -210,30 +211,30 @@ mod tests {
     fn after_three_refusals() -> FailedLogins {
         let mut failed = FailedLogins::default();
         for (login, is_distrusted) in LOGINS.into_iter().zip([false, false, true]) {
-            assert!(!failed.needs_detour(LOGINS[0]));
+            assert!(!failed.needs_redispatch(LOGINS[0]));
             failed.refused_good_password(login, is_distrusted, second(0));
         }
         failed
     }
 
     #[test]
-    fn old_passwords_take_one_detour_and_make_no_server_sick() {
+    fn old_passwords_are_redispatched_once_and_make_no_server_sick() {
         let mut failed = after_three_refusals();
-        assert_eq!(LOGINS.map(|login| failed.needs_detour(login)), [true, true, true, false]);
+        assert_eq!(LOGINS.map(|login| failed.needs_redispatch(login)), [true, true, true, false]);
         failed.accepted_elsewhere(LOGINS[3], second(10));
         failed.failed_elsewhere(LOGINS[0], second(10));
         failed.refused_good_password(LOGINS[0], true, second(20));
-        assert_eq!((failed.needs_detour(LOGINS[0]), failed.sickness()), (false, None));
+        assert_eq!((failed.needs_redispatch(LOGINS[0]), failed.sickness()), (false, None));
     }
 
     #[test]
-    fn a_lone_refusal_is_forgotten_after_a_minute_and_one_of_many_is_kept_for_its_detour() {
+    fn a_lone_refusal_is_forgotten_after_a_minute_and_one_of_many_is_kept_for_its_redispatch() {
         let mut failed = FailedLogins::default();
         failed.refused_good_password(LOGINS[0], false, second(0));
         failed.sweep(false, true, second(60));
         failed.refused_good_password(LOGINS[1], true, second(61));
         failed.sweep(true, true, second(660));
-        assert_eq!([0, 1].map(|number| failed.needs_detour(LOGINS[number])), [false, true]);
+        assert_eq!([0, 1].map(|number| failed.needs_redispatch(LOGINS[number])), [false, true]);
     }
 
     #[test]
@@ -245,7 +246,7 @@ mod tests {
             failed.sickness()
         });
         assert_eq!(sickness, [Some(Sickness::RefusesGoodPasswords), None]);
-        assert!(!LOGINS.into_iter().any(|login| failed.needs_detour(login)));
+        assert!(!LOGINS.into_iter().any(|login| failed.needs_redispatch(login)));
     }
 
     #[test]
@@ -261,13 +262,13 @@ mod tests {
     }
 
     #[test]
-    fn timeouts_in_a_row_take_a_detour_until_the_server_answers_a_bind() {
+    fn timeouts_in_a_row_are_redispatched_until_the_server_answers_a_bind() {
         let (mut failed, policy, limit) = (FailedLogins::default(), HealthCheck::default(), Duration::from_secs(10));
-        let detours = [0, 1, 2].map(|number| {
+        let redispatched = [0, 1, 2].map(|number| {
             failed.timed_out(LOGINS[number], limit, &policy, second(0));
-            failed.needs_detour(LOGINS[0])
+            failed.needs_redispatch(LOGINS[0])
         });
-        assert_eq!((detours, failed.sickness()), ([false, false, true], None));
+        assert_eq!((redispatched, failed.sickness()), ([false, false, true], None));
         failed.accepted_elsewhere(LOGINS[0], second(1));
         assert_eq!(failed.sickness(), Some(Sickness::BindsUnanswered(limit)));
         failed.answered();
@@ -277,12 +278,12 @@ mod tests {
     #[test]
     fn a_controller_without_a_logon_server_is_sick_only_while_a_healthy_one_does_better() {
         let mut failed = FailedLogins::default();
-        let detours = [0, 0, 1].map(|number| {
+        let redispatched = [0, 0, 1].map(|number| {
             failed.answered();
             failed.found_no_logon_server(LOGINS[number], second(0));
-            failed.needs_detour(LOGINS[0])
+            failed.needs_redispatch(LOGINS[0])
         });
-        assert_eq!((detours, failed.sickness()), ([false, false, true], None));
+        assert_eq!((redispatched, failed.sickness()), ([false, false, true], None));
         failed.accepted_elsewhere(LOGINS[0], second(1));
         let states = [true, false].map(|is_any_healthy| {
             failed.sweep(false, is_any_healthy, second(2));

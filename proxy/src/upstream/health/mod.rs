@@ -21,11 +21,11 @@
 pub(crate) mod address;
 pub(crate) mod advice;
 pub(crate) mod availability;
+pub(crate) mod canary_login;
 pub(crate) mod comparison;
 pub(crate) mod failed_logins;
 pub(crate) mod outage;
 mod proof;
-pub(crate) mod retrial;
 pub(crate) mod server;
 pub(crate) mod sickness;
 mod suffix_use;

@@ -8,7 +8,7 @@ use bindproxy_status::UpstreamReason;
 
 use super::address::AddressHealth;
 use super::availability::{Availability, ProbeResult, Transition};
-use super::retrial::Retrial;
+use super::canary_login::CanaryLogins;
 use super::sickness::Diagnosis;
 use crate::config::HealthCheck;
 
@@ -53,7 +53,7 @@ pub struct ServerHealth {
     sickness: Option<Diagnosis>,
     watches: Watches,
     last_write_refused_elsewhere: Option<ProcessTick>,
-    pub retrial: Retrial,
+    pub canary_logins: CanaryLogins,
 }
 
 impl ServerHealth {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bindproxy_core::store::Verdict;
 
 use super::Pool;
-use super::detour::hash_of;
 use super::exclusive::ExclusiveConnection;
+use super::redispatch::hash_of;
 use crate::codec::bind::Bind;
 use crate::codec::code;
 use crate::upstream::check::diagnosis::silence;

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use super::lend::ConnectTimeouts;
+use super::checkout::ConnectTimeouts;
 use super::{Failure, Need, Pool, SLOT_RETURN_WAIT};
 use crate::upstream::check::CheckError;
 use crate::upstream::connection::UpstreamConnection;
@@ -32,7 +32,7 @@ type Server = (Arc<Target>, Tier);
 
 struct Attempt<'s, F> {
     server: &'s Server,
-    lending: Pin<Box<F>>,
+    checkout: Pin<Box<F>>,
     /// True once its head start is over.
     is_overdue: bool,
 }
@@ -49,8 +49,8 @@ impl Pool {
         // Do not queue at a full server while another may have room. If none has, the caller queues at the first.
         let queue_timeout = if servers.len() > 1 { SLOT_RETURN_WAIT } else { queue_timeout };
         let attempt = |server: &'s Server| {
-            let lending = Box::pin(self.lend_with_slot(&server.0, need, queue_timeout, timeouts));
-            Attempt { server, lending, is_overdue: false }
+            let checkout = Box::pin(self.checkout_with_slot(&server.0, need, queue_timeout, timeouts));
+            Attempt { server, checkout, is_overdue: false }
         };
         let mut waiting = servers.iter().peekable();
         let (mut running, mut full) = (Vec::new(), Vec::new());
@@ -115,10 +115,10 @@ impl Pool {
         (!wait.is_zero()).then_some(wait)
     }
 
-    /// Lends a connection to `target` together with a slot, so that the client can keep it. Without a free slot the
-    /// server counts as full, and the next one is tried. A bind that `Affinity` ties to this server goes on without
+    /// Checks out a connection to `target` together with a slot, so that the client can keep it. Without a free slot
+    /// the server counts as full, and the next one is tried. A bind that `Affinity` ties to this server goes on without
     /// one.
-    pub(super) async fn lend_with_slot(
+    pub(super) async fn checkout_with_slot(
         &self,
         target: &Arc<Target>,
         need: Need,
@@ -127,7 +127,7 @@ impl Pool {
     ) -> Result<UpstreamConnection, Failure> {
         match self.slot_soon(target, need.slot_kind()).await {
             None if need.name().is_none() || matches!(need, Need::Dedicated(_)) => Err(Failure::Full),
-            slot => self.lend(target, need, slot, queue_timeout, timeouts).await,
+            slot => self.checkout_at(target, need, slot, queue_timeout, timeouts).await,
         }
     }
 
@@ -161,7 +161,7 @@ fn may_begin<'s>(tier: Tier, need: Need, mut overdue: impl Iterator<Item = &'s S
 async fn next_result<'s, F: Future>(running: &mut Vec<Attempt<'s, F>>) -> (&'s Server, F::Output) {
     poll_fn(|cx| {
         let ended =
-            running.iter_mut().enumerate().find_map(|(place, attempt)| match attempt.lending.as_mut().poll(cx) {
+            running.iter_mut().enumerate().find_map(|(place, attempt)| match attempt.checkout.as_mut().poll(cx) {
                 Poll::Ready(result) => Some((place, result)),
                 Poll::Pending => None,
             });

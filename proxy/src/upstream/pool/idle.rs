@@ -44,7 +44,7 @@ impl Pool {
         self.closes_surplus.set(false);
     }
 
-    /// Takes a connection back, and closes it if it cannot be lent again.
+    /// Takes a connection back, and closes it if it cannot be reused.
     pub fn give_back(&self, own: ExclusiveConnection) {
         if let Some(connection) = own.release() {
             self.take_back(connection);
@@ -174,7 +174,7 @@ impl Pool {
             };
             match connection.transport.liveness() {
                 Liveness::Quiet if Arc::ptr_eq(&connection.target, target) && connection.is_reusable() => {
-                    connection.lend();
+                    connection.mark_checked_out();
                     return Some(connection);
                 }
                 Liveness::Quiet => {}

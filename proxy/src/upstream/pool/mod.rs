@@ -1,18 +1,18 @@
-//! The connection pool of one worker, which lends upstream connections to its sessions.
+//! The connection pool of one worker, from which its sessions check out upstream connections.
 //!
-//! [`Pool::checkout`] is the way in. `failover` goes through the servers, `lend` finds a connection to one of them, and
-//! `idle` takes it back. Every connection needs a *permit*, and one that a client keeps also needs a *slot*, of which
-//! there are fewer. The difference is reserved for binds.
+//! [`Pool::checkout`] is the way in. `failover` goes through the servers, `checkout` finds a connection to one of them,
+//! and `idle` takes it back. Every connection needs a *permit*, and one that a client keeps also needs a *slot*, of
+//! which there are fewer. The difference is reserved for binds.
 
 pub(crate) mod bind_report;
-mod detour;
+mod canary_login;
+mod checkout;
 pub(crate) mod exclusive;
 mod failover;
 mod idle;
-mod lend;
 pub(crate) mod probing_read;
 mod readers;
-mod retrial;
+mod redispatch;
 mod slots;
 
 use std::cell::{Cell, RefCell};
@@ -25,8 +25,8 @@ use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 use tokio::sync::Notify;
 
+use self::checkout::ConnectTimeouts;
 use self::exclusive::ExclusiveConnection;
-use self::lend::ConnectTimeouts;
 use super::check::ConnectOptions;
 use super::connection::UpstreamConnection;
 use super::connection::connect::Dialer;
@@ -47,8 +47,8 @@ pub enum Need {
     /// A simple bind is sent first, so the connection may have any identity before it. If the strategy sends all binds
     /// of one name to one server, this is the name.
     SimpleBind(Option<NameHash>),
-    /// Like [`Need::SimpleBind`], but [`Pool::read_account`] comes first. The connection may be lent without its probe,
-    /// which that read then carries.
+    /// Like [`Need::SimpleBind`], but [`Pool::read_account`] comes first. The connection may be checked out without its
+    /// probe, which that read then carries.
     Read(Option<NameHash>),
     /// Like [`Need::SimpleBind`], on a new connection.
     SecondTry(Option<NameHash>),
@@ -103,7 +103,7 @@ const SLOT_RETURN_WAIT: Duration = Duration::from_millis(20);
 /// failing.
 const MAX_HEAD_STARTS: u32 = 4;
 
-/// Why no connection was lent. No client request was sent to a directory.
+/// Why no connection was checked out. No client request was sent to a directory.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum CheckoutError {
     /// Every connection is in use, and none became free in time: result 51.
@@ -230,7 +230,7 @@ impl Pool {
         result.is_ok()
     }
 
-    /// Lends an idle or a new connection. It waits for a slow server for the longer of `connectTimeoutSeconds` and
+    /// Checks out an idle or a new connection. It waits for a slow server for the longer of `connectTimeoutSeconds` and
     /// `requestTimeoutSeconds`, and for a free connection for the former.
     ///
     /// Upstreams are tried in the order of the strategy, past those that are unreachable or full. If all are full, the
@@ -247,14 +247,14 @@ impl Pool {
         self.find(need, last).await.map(ExclusiveConnection::new)
     }
 
-    /// Lends a connection to `target` on which an account can be read, within `limit`.
+    /// Checks out a connection to `target` on which an account can be read, within `limit`.
     pub async fn checkout_for_reading(
         &self,
         target: &Arc<Target>,
         limit: Duration,
     ) -> Option<Box<ExclusiveConnection>> {
-        let lending = self.lend(target, Need::Read(None), None, limit, self.timeouts(limit));
-        tokio::time::timeout(limit, lending).await.ok()?.ok().map(ExclusiveConnection::new)
+        let checkout = self.checkout_at(target, Need::Read(None), None, limit, self.timeouts(limit));
+        tokio::time::timeout(limit, checkout).await.ok()?.ok().map(ExclusiveConnection::new)
     }
 
     /// Returns the times for a connection attempt. It times out only after the whole wait, even if its caller is in a
@@ -294,26 +294,26 @@ impl Pool {
             Err(full) => full,
         };
         let Some(first) = full.first() else { return Err(CheckoutError::Unavailable) };
-        let lent = match need {
+        let checked_out = match need {
             Need::SimpleBind(_) | Need::Read(_) | Need::SecondTry(_) | Need::OpaqueBind => {
                 // Try without a slot, on the connections that are reserved for binds. The client may not keep such a
                 // connection, but many only want to check a password, and they must not fail because others stay
                 // connected.
                 for target in &full {
-                    if let Ok(connection) = self.lend(target, need, None, Duration::ZERO, timeouts).await {
+                    if let Ok(connection) = self.checkout_at(target, need, None, Duration::ZERO, timeouts).await {
                         return Ok(connection);
                     }
                 }
-                self.lend(first, need, None, left(), timeouts).await
+                self.checkout_at(first, need, None, left(), timeouts).await
             }
             Need::Anonymous | Need::Unused | Need::Dedicated(_) => {
                 match self.slot(first, need.slot_kind(), left()).await {
-                    Some(slot) => self.lend(first, need, Some(slot), left(), timeouts).await,
+                    Some(slot) => self.checkout_at(first, need, Some(slot), left(), timeouts).await,
                     None => Err(Failure::Full),
                 }
             }
         };
-        lent.map_err(|failure| match failure {
+        checked_out.map_err(|failure| match failure {
             Failure::Full => {
                 self.metrics.pool_queue().timeouts.inc();
                 self.refused(first).map_or(CheckoutError::Busy, CheckoutError::Held)

@@ -69,7 +69,7 @@ impl Pool {
     }
 
     /// Records the broken connection. From now on, each other connection to this address must answer a probe before it
-    /// is lent, so the read is repeated only once and does not run into one dead connection after another.
+    /// is checked out, so the read is repeated only once and does not run into one dead connection after another.
     fn note_failed_probe(
         &self,
         connection: &UpstreamConnection,

@@ -78,7 +78,7 @@ impl Candidates {
     }
 
     /// Returns whether asking could free a connection soon.
-    pub fn can_relieve(&self, group_connections: usize, now: ProcessTick) -> bool {
+    pub fn can_free_connection(&self, group_connections: usize, now: ProcessTick) -> bool {
         self.inner.lock().entries.values().any(|entry| entry.size() > group_connections && !entry.is_busy(now))
     }
 
@@ -194,7 +194,7 @@ mod tests {
     fn a_group_that_would_save_nothing_is_never_asked() {
         let candidates = Arc::default();
         let pair = group(&candidates, 2, 0);
-        assert!(!ask(&candidates, 2, 500) && !candidates.can_relieve(2, ProcessTick(500)));
+        assert!(!ask(&candidates, 2, 500) && !candidates.can_free_connection(2, ProcessTick(500)));
         assert!(asked(&pair).is_empty());
     }
 

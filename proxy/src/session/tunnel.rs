@@ -1,4 +1,4 @@
-//! Passes on the bytes of a client that uses a SASL security layer (RFC 4513 section 5.2.1.5). They are signed or
+//! Tunnels the bytes of a client that uses a SASL security layer (RFC 4513 section 5.2.1.5). They are signed or
 //! encrypted, so the proxy cannot see LDAP messages in them. Time limits and shutdown still apply.
 
 use std::future::poll_fn;
@@ -8,8 +8,8 @@ use std::time::Duration;
 use bindproxy_core::time::ProcessTick;
 
 use super::{Flow, Session};
-use crate::net::carry::{Broken, Exchange};
 use crate::net::stream::Liveness;
+use crate::net::tunnel::{Broken, Tunnel};
 use crate::refusal::{Closing, End};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::health::advice::Advice;
@@ -21,15 +21,15 @@ const IDLE_AFTER_SILENCE: Duration = Duration::from_secs(1);
 const LOST: End = End::Closed(Closing::LoginLost);
 
 impl Session {
-    /// Carries bytes in both directions until one side finishes or a command ends the session.
-    pub(super) async fn carry(&mut self) -> Flow {
+    /// Transfers bytes in both directions until one side finishes or a command ends the session.
+    pub(super) async fn tunnel(&mut self) -> Flow {
         let from_directory =
             self.attached.as_mut().and_then(Attachment::own).map(ExclusiveConnection::take_held).unwrap_or_default();
-        let mut exchange = Exchange::beginning_with(std::mem::take(&mut self.client.unread), from_directory);
+        let mut tunnel = Tunnel::beginning_with(std::mem::take(&mut self.client.unread), from_directory);
         let mut announced = ProcessTick(0);
         self.handle.note_own_connection(true);
         loop {
-            let command = match poll_fn(|cx| self.poll_carry(cx, &mut exchange, &mut announced)).await {
+            let command = match poll_fn(|cx| self.poll_tunnel(cx, &mut tunnel, &mut announced)).await {
                 Ok(command) => command,
                 Err(end) => return Flow::End(end),
             };
@@ -52,10 +52,10 @@ impl Session {
         }
     }
 
-    fn poll_carry(
+    fn poll_tunnel(
         &mut self,
         cx: &mut Context<'_>,
-        exchange: &mut Exchange,
+        tunnel: &mut Tunnel,
         announced: &mut ProcessTick,
     ) -> Poll<Result<Command, End>> {
         if let Some(command) = self.handle.take_command() {
@@ -72,22 +72,22 @@ impl Session {
             if own.transport().liveness() == Liveness::Readable {
                 own.address().note_received(self.worker.now());
             }
-            let carried = exchange.carry(cx, &mut self.client.transport, own.transport(), buffer);
-            let carried = carried.map_err(|broken| match broken {
+            let transferred = tunnel.transfer(cx, &mut self.client.transport, own.transport(), buffer);
+            let transferred = transferred.map_err(|broken| match broken {
                 Broken::Client(error) => End::of_read(&error),
                 Broken::Server => LOST,
             })?;
-            if carried.any {
+            if transferred.any {
                 self.handle.touch(self.worker.now());
             }
-            if exchange.client_has_finished() {
+            if tunnel.client_has_finished() {
                 return Poll::Ready(Err(End::Client));
             }
-            if exchange.server_has_finished() {
+            if tunnel.server_has_finished() {
                 return Poll::Ready(Err(LOST));
             }
         }
-        let phase = if client_is_ready && !exchange.client_is_slow() { Phase::Idle } else { Phase::Stalled };
+        let phase = if client_is_ready && !tunnel.client_is_slow() { Phase::Idle } else { Phase::Stalled };
         self.handle.sleep(phase, None, cx.waker());
         Poll::Pending
     }

@@ -43,8 +43,8 @@ enum Granted {
 }
 
 impl Pool {
-    /// Lends a connection to `target`. Waits up to `queue_timeout` while all are in use, and then for the server.
-    pub(super) async fn lend(
+    /// Checks out a connection to `target`. Waits up to `queue_timeout` while all are in use, and then for the server.
+    pub(super) async fn checkout_at(
         &self,
         target: &Arc<Target>,
         need: Need,

@@ -1,4 +1,4 @@
-//! Carries bytes between a client and a server without looking at them.
+//! A tunnel, which passes bytes between a client and a server without looking at them.
 
 use std::future::Future as _;
 use std::io;
@@ -16,14 +16,14 @@ const YIELD_AFTER_BYTES: usize = 256 * 1024;
 
 /// The bytes between a client and a server. While both are idle it owns no buffer.
 #[derive(Debug, Default)]
-pub struct Exchange {
+pub struct Tunnel {
     from_client: Direction,
     to_client: Direction,
 }
 
-/// What one call has carried.
+/// What one call has transferred.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Carried {
+pub struct Transferred {
     pub from_client: usize,
     pub to_client: usize,
     /// Set if there were bytes, or if a side has finished.
@@ -37,8 +37,8 @@ pub enum Broken {
     Server,
 }
 
-impl Exchange {
-    /// Creates an exchange that begins with bytes that were read earlier.
+impl Tunnel {
+    /// Creates a tunnel that begins with bytes that were read earlier.
     #[must_use]
     pub fn beginning_with(from_client: Vec<u8>, to_client: Vec<u8>) -> Self {
         Self { from_client: Direction::beginning_with(from_client), to_client: Direction::beginning_with(to_client) }
@@ -68,40 +68,42 @@ impl Exchange {
         !self.to_client.outbox.is_empty()
     }
 
-    /// Carries bytes in both directions until the streams would block or it is time to yield to other tasks. The task
+    /// Transfers bytes in both directions until the streams would block or it is time to yield to other tasks. The task
     /// is woken when there is more to do.
-    pub fn carry(
+    pub fn transfer(
         &mut self,
         cx: &mut Context<'_>,
         client: &mut Transport,
         server: &mut Transport,
         buffer: &mut [u8],
-    ) -> Result<Carried, Broken> {
-        let mut carried = Carried::default();
-        while carried.from_client + carried.to_client < YIELD_AFTER_BYTES {
-            let answered = self.to_client.poll_carry(cx, server, client, buffer).map_err(|failure| match failure {
-                Failure::Sender(_) => Broken::Server,
-                Failure::Receiver(error) => Broken::Client(error),
-            })?;
-            let asked = self.from_client.poll_carry(cx, client, server, buffer).map_err(|failure| match failure {
-                Failure::Sender(error) => Broken::Client(error),
-                Failure::Receiver(_) => Broken::Server,
-            })?;
+    ) -> Result<Transferred, Broken> {
+        let mut transferred = Transferred::default();
+        while transferred.from_client + transferred.to_client < YIELD_AFTER_BYTES {
+            let answered =
+                self.to_client.poll_transfer(cx, server, client, buffer).map_err(|failure| match failure {
+                    Failure::Sender(_) => Broken::Server,
+                    Failure::Receiver(error) => Broken::Client(error),
+                })?;
+            let asked =
+                self.from_client.poll_transfer(cx, client, server, buffer).map_err(|failure| match failure {
+                    Failure::Sender(error) => Broken::Client(error),
+                    Failure::Receiver(_) => Broken::Server,
+                })?;
             if answered.is_pending() && asked.is_pending() {
-                return Ok(carried);
+                return Ok(transferred);
             }
-            carried.any = true;
-            carried.to_client += bytes(answered);
-            carried.from_client += bytes(asked);
+            transferred.any = true;
+            transferred.to_client += bytes(answered);
+            transferred.from_client += bytes(asked);
         }
         // A task that yields is polled after the runtime has checked the sockets, one that wakes itself before.
         let _ = pin!(yield_now()).poll(cx);
-        Ok(carried)
+        Ok(transferred)
     }
 }
 
-fn bytes(carried: Poll<usize>) -> usize {
-    match carried {
+fn bytes(transferred: Poll<usize>) -> usize {
+    match transferred {
         Poll::Ready(bytes) => bytes,
         Poll::Pending => 0,
     }
@@ -141,7 +143,7 @@ impl Direction {
 
     /// Reads once from `sender`, passes the bytes on and returns their number; 0 means that the sender has finished,
     /// which is passed on too. Pending when one of the streams has to become ready first.
-    fn poll_carry(
+    fn poll_transfer(
         &mut self,
         cx: &mut Context<'_>,
         sender: &mut Transport,
@@ -198,15 +200,15 @@ mod tests {
         let ((mut client, mut reader), (mut server, mut writer)) = (pair(), pair());
         let bytes: Vec<u8> = (0..3_000_000_u32).map(|at| (at % 251) as u8).collect();
         let (mut written, mut arrived, mut was_slow) = (0, Vec::new(), false);
-        let mut exchange = Exchange::default();
+        let mut tunnel = Tunnel::default();
         let mut buffer = vec![0; 64 * 1024];
         while arrived.len() < bytes.len() {
             if let Ok(more) = writer.write(&bytes[written..]) {
                 written += more;
             }
-            poll_fn(|cx| Poll::Ready(exchange.carry(cx, &mut client, &mut server, &mut buffer))).await.unwrap();
-            was_slow |= exchange.client_is_slow();
-            assert!(exchange.to_client.outbox.waiting.len() <= buffer.len());
+            poll_fn(|cx| Poll::Ready(tunnel.transfer(cx, &mut client, &mut server, &mut buffer))).await.unwrap();
+            was_slow |= tunnel.client_is_slow();
+            assert!(tunnel.to_client.outbox.waiting.len() <= buffer.len());
             let mut some = [0; 10_000];
             if let Ok(more) = bindproxy_testkit::socket::read(&mut reader, &mut some) {
                 arrived.extend_from_slice(&some[..more]);
@@ -221,24 +223,24 @@ mod tests {
         let ((mut client, mut user), (mut server, mut service)) = (pair(), pair());
         user.write_all(b"last").unwrap();
         user.shutdown(std::net::Shutdown::Write).unwrap();
-        let mut exchange = Exchange::beginning_with(b"first and ".to_vec(), Vec::new());
+        let mut tunnel = Tunnel::beginning_with(b"first and ".to_vec(), Vec::new());
         let mut buffer = [0; 64];
-        let mut carry = async |exchange: &mut Exchange| {
-            poll_fn(|cx| match exchange.carry(cx, &mut client, &mut server, &mut buffer).unwrap() {
-                Carried { any: false, .. } => Poll::Pending,
-                carried => Poll::Ready(carried),
+        let mut transfer = async |tunnel: &mut Tunnel| {
+            poll_fn(|cx| match tunnel.transfer(cx, &mut client, &mut server, &mut buffer).unwrap() {
+                Transferred { any: false, .. } => Poll::Pending,
+                transferred => Poll::Ready(transferred),
             })
             .await
         };
-        assert_eq!(carry(&mut exchange).await, Carried { from_client: 4, to_client: 0, any: true });
-        assert!(exchange.client_has_finished() && !exchange.server_has_finished());
+        assert_eq!(transfer(&mut tunnel).await, Transferred { from_client: 4, to_client: 0, any: true });
+        assert!(tunnel.client_has_finished() && !tunnel.server_has_finished());
         let mut all = String::new();
         service.read_to_string(&mut all).unwrap();
         assert_eq!(all, "first and last");
         service.write_all(b"answer").unwrap();
-        assert_eq!(carry(&mut exchange).await.to_client, 6);
+        assert_eq!(transfer(&mut tunnel).await.to_client, 6);
         drop(service);
-        carry(&mut exchange).await;
-        assert!(exchange.server_has_finished());
+        transfer(&mut tunnel).await;
+        assert!(tunnel.server_has_finished());
     }
 }

@@ -1,15 +1,15 @@
 //! Sends a login that has failed at one server to another, to find out whose fault that was.
 //!
-//! The proxy never repeats a bind, because the directory might count it twice. So the detour happens when the client
-//! itself sends the same name and password again. The rules are in [`crate::upstream::health::failed_logins`].
+//! The proxy never repeats a bind, because the directory might count it twice. So the redispatch happens when the
+//! client itself sends the same name and password again. The rules are in [`crate::upstream::health::failed_logins`].
 
 use std::sync::{Arc, LazyLock};
 
 use rand::RngExt as _;
 use zeroize::Zeroizing;
 
+use super::checkout::ConnectTimeouts;
 use super::exclusive::ExclusiveConnection;
-use super::lend::ConnectTimeouts;
 use super::{Need, Pool, SLOT_RETURN_WAIT};
 use crate::codec::bind::Bind;
 use crate::upstream::check;
@@ -33,7 +33,7 @@ impl Pool {
         }
         let (targets, login) = (self.targets(), hash_of(bind));
         let mut addresses = targets.iter().flat_map(|target| target.state.addresses.listed());
-        let avoided = addresses.find(|address| address.is_healthy() && address.health().needs_detour(login))?;
+        let avoided = addresses.find(|address| address.is_healthy() && address.health().needs_redispatch(login))?;
         let has_other = |target: &Arc<Target>| {
             let listed = target.state.addresses.listed();
             target.state.is_healthy() && (listed.is_empty() || listed.iter().any(|it| is_other(it, &avoided)))
@@ -41,19 +41,19 @@ impl Pool {
         targets.iter().any(has_other).then_some(avoided)
     }
 
-    /// Lends a connection to the best healthy address other than `avoided`.
+    /// Checks out a connection to the best healthy address other than `avoided`.
     pub async fn checkout_avoiding(&self, avoided: &Arc<Address>, need: Need) -> Option<Box<ExclusiveConnection>> {
         let (targets, now) = (self.targets(), self.now());
         let timeouts = ConnectTimeouts::of(targets.policy.connect_timeout_seconds.duration(), now);
         for (target, _) in targets.in_order(need.name(), now).iter().filter(|(_, tier)| *tier == Tier::Healthy) {
             let listed = target.state.addresses.listed();
-            let lent = if listed.iter().any(|address| Arc::ptr_eq(address, avoided)) {
+            let checked_out = if listed.iter().any(|address| Arc::ptr_eq(address, avoided)) {
                 let others = listed.into_iter().filter(|address| is_other(address, avoided)).collect();
                 self.open_at(target, others, need, timeouts).await
             } else {
-                self.lend_with_slot(target, need, SLOT_RETURN_WAIT, timeouts).await.ok()
+                self.checkout_with_slot(target, need, SLOT_RETURN_WAIT, timeouts).await.ok()
             };
-            if let Some(connection) = lent {
+            if let Some(connection) = checked_out {
                 return Some(ExclusiveConnection::new(connection));
             }
         }

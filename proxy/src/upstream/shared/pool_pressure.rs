@@ -1,4 +1,4 @@
-//! Asks logged-in sessions to share while a server is short of connections.
+//! Answers pool pressure: asks logged-in sessions to share while a server is short of connections.
 
 use std::time::Duration;
 
@@ -43,5 +43,5 @@ fn ask(resources: &Resources, target: &Target) -> bool {
 pub fn may_free_slot(resources: &Resources, target: &Target) -> bool {
     let limits = resources.limits.get();
     matches!(limits.mode, SharingMode::WhenNeeded | SharingMode::SameCredentials)
-        && target.state.candidates.can_relieve(limits.connections, resources.pool.now())
+        && target.state.candidates.can_free_connection(limits.connections, resources.pool.now())
 }

@@ -1,13 +1,13 @@
 //! What it means for the primary when a standby refuses a write. If the primary is down, it is checked more often. If
-//! it looks empty, the writer's next login goes there, and may show that it only hides its entries. The rules are in
-//! [`crate::upstream::health::retrial`].
+//! it looks empty, the writer's next login goes there as a canary, and may show that it only hides its entries. The
+//! rules are in [`crate::upstream::health::canary_login`].
 
+use super::checkout::ConnectTimeouts;
 use super::exclusive::ExclusiveConnection;
-use super::lend::ConnectTimeouts;
 use super::{Need, Pool, SLOT_RETURN_WAIT};
 use crate::codec::bind::{Bind, Method};
 use crate::upstream::health::address::Observation;
-use crate::upstream::health::retrial::Retrial;
+use crate::upstream::health::canary_login::CanaryLogins;
 use crate::upstream::select::affinity::NameHash;
 use crate::upstream::server::Target;
 
@@ -21,11 +21,11 @@ impl Pool {
     }
 
     /// Returns true if the next login of this writer, whom `standby` has refused, will try a better server that looks empty.
-    pub fn invite_writer(&self, name: &[u8], standby: &Target) -> bool {
+    pub fn choose_canary(&self, name: &[u8], standby: &Target) -> bool {
         let (targets, name, now) = (self.targets(), NameHash::of(name), self.now());
         targets
             .empty_looking_server_before(standby)
-            .is_some_and(|it| it.state.change_health(|health| health.retrial.invite(name, now)))
+            .is_some_and(|it| it.state.change_health(|health| health.canary_logins.choose(name, now)))
     }
 
     /// Returns true if a server is skipped only because it looks empty.
@@ -34,19 +34,19 @@ impl Pool {
         self.targets.borrow().iter().any(|target| target.state.may_hide_entries())
     }
 
-    /// Lends a connection to the server that has invited the name of this bind, if there is one.
-    pub async fn checkout_for_retrial(&self, bind: &Bind) -> Option<Box<ExclusiveConnection>> {
+    /// Checks out a connection to the server that has chosen the name of this bind as a canary, if there is one.
+    pub async fn checkout_for_canary_login(&self, bind: &Bind) -> Option<Box<ExclusiveConnection>> {
         let (targets, name, now) = (self.targets(), NameHash::of(bind.name()), self.now());
         let mut suspects = targets.iter().filter(|it| bind.method() == Method::Password && it.state.may_hide_entries());
-        let target = suspects.find(|target| target.state.change_health(|health| health.retrial.begin(name)))?;
+        let target = suspects.find(|target| target.state.change_health(|health| health.canary_logins.begin(name)))?;
         let timeouts = ConnectTimeouts::of(targets.policy.connect_timeout_seconds.duration(), now);
-        let lent = self.lend_with_slot(target, Need::SimpleBind(None), SLOT_RETURN_WAIT, timeouts).await;
-        lent.ok().map(ExclusiveConnection::new)
+        let checked_out = self.checkout_with_slot(target, Need::SimpleBind(None), SLOT_RETURN_WAIT, timeouts).await;
+        checked_out.ok().map(ExclusiveConnection::new)
     }
 
     /// Reads the denied entries with the rights of the writer, if it has logged in. The login alone proves nothing,
     /// because the `rootdn` can log in at an empty server. Returns false unless the writer is logged in on `own`.
-    pub async fn finish_retrial(&self, own: &mut ExclusiveConnection, bind: &Bind, has_logged_in: bool) -> bool {
+    pub async fn finish_canary_login(&self, own: &mut ExclusiveConnection, bind: &Bind, has_logged_in: bool) -> bool {
         let limit = self.targets().policy.connect_timeout_seconds.duration();
         let entries = if has_logged_in { own.address().health().entries_to_prove(bind.name()) } else { Vec::new() };
         for entry in entries {
@@ -57,9 +57,9 @@ impl Pool {
             }
         }
         let (is_proven, now) = (own.address().is_healthy(), self.now());
-        own.target()
-            .state
-            .change_health(|it| if is_proven { it.retrial = Retrial::default() } else { it.retrial.fail(now) });
+        own.target().state.change_health(|it| {
+            if is_proven { it.canary_logins = CanaryLogins::default() } else { it.canary_logins.fail(now) }
+        });
         has_logged_in
     }
 }

@@ -1,0 +1,90 @@
+//! Decides when a writer's login is sent to a primary that looks empty, as a *canary login*.
+//!
+//! An empty slapd and one that hides its entries from anonymous clients give a health check the same answer. Only a
+//! login can tell them apart, but a server that is skipped gets none, and a healthy primary would stay out of use for
+//! ever. Sending it somebody's login now and then would refuse a right password whenever it really is empty. So the
+//! canary login is risked only for a client that cannot work anyway, because the standby has refused its write.
+
+use std::time::Duration;
+
+use bindproxy_core::time::ProcessTick;
+
+use crate::upstream::select::affinity::NameHash;
+
+/// The pause after a canary login has failed, which doubles with each one. At a server that is really empty, each one
+/// fails a login that the standby would have accepted.
+const FIRST_BACKOFF: Duration = Duration::from_secs(60);
+const MAX_BACKOFF: Duration = Duration::from_secs(3_600);
+const MAX_WRITERS: usize = 16;
+
+#[derive(Debug, Default)]
+pub struct CanaryLogins {
+    /// The names whose next login is a canary.
+    writers: Vec<NameHash>,
+    /// When the last canary login failed, and how long the next one has to wait.
+    last_failure: Option<(ProcessTick, Duration)>,
+}
+
+impl CanaryLogins {
+    /// Notes a writer that a standby has refused. Returns false while the last failed canary login is too recent.
+    pub fn choose(&mut self, writer: NameHash, now: ProcessTick) -> bool {
+        let is_due = self.is_due(now);
+        if is_due && !self.writers.contains(&writer) {
+            self.writers.truncate(MAX_WRITERS - 1);
+            self.writers.insert(0, writer);
+        }
+        is_due
+    }
+
+    /// Returns true if this login is a canary. The other writers stay chosen until the server has answered: they were
+    /// disconnected together, and if they come back together, they must not end up at the standby again.
+    pub fn begin(&mut self, writer: NameHash) -> bool {
+        self.writers.extract_if(.., |chosen| *chosen == writer).count() > 0
+    }
+
+    /// Notes that the server has answered a canary login, and still looks empty. Those that fail together count as one.
+    pub fn fail(&mut self, now: ProcessTick) {
+        self.writers.clear();
+        if self.is_due(now) {
+            let backoff = self.last_failure.map_or(FIRST_BACKOFF, |(_, backoff)| MAX_BACKOFF.min(2 * backoff));
+            self.last_failure = Some((now, backoff));
+        }
+    }
+
+    fn is_due(&self, now: ProcessTick) -> bool {
+        self.last_failure.is_none_or(|(at, backoff)| now.since(at) >= backoff)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_login_of_a_refused_writer_is_the_canary_and_each_pause_is_twice_as_long_up_to_an_hour() {
+        let (mut canaries, [writer, reader]) =
+            (CanaryLogins::default(), [b"writer", b"reader"].map(|it| NameHash::of(it)));
+        let mut minutes = Vec::new();
+        for minute in 0..200 {
+            let now = ProcessTick(minute * 60_000);
+            let is_chosen = canaries.choose(writer, now);
+            assert_eq!([reader, writer, writer].map(|name| canaries.begin(name)), [false, is_chosen, false]);
+            if is_chosen {
+                canaries.fail(now);
+                canaries.fail(now);
+                minutes.push(minute);
+            }
+        }
+        assert_eq!(minutes, [0, 1, 3, 7, 15, 31, 63, 123, 183]);
+    }
+
+    #[test]
+    fn writers_stay_chosen_until_a_canary_login_has_failed() {
+        let (mut canaries, now) = (CanaryLogins::default(), ProcessTick(0));
+        let [first, second, third] = [b"1", b"2", b"3"].map(|it| NameHash::of(it));
+        assert!([first, second, third].iter().all(|writer| canaries.choose(*writer, now)));
+        assert!(canaries.begin(first) && canaries.begin(second) && canaries.choose(first, now));
+        canaries.fail(now);
+        assert!(!canaries.begin(third) && !canaries.choose(third, now));
+    }
+}
