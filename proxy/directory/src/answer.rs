@@ -48,7 +48,7 @@ pub struct Directory {
 
 /// The state of one connection that influences answers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Session {
+pub struct SessionState {
     /// Number of the connection in the log.
     pub connection: u64,
     /// Index of the bound entry. `None` is anonymous.
@@ -156,7 +156,7 @@ impl Directory {
     }
 
     /// Answers the request in `frame`, which `peek` describes.
-    pub fn handle(&mut self, session: &mut Session, frame: &[u8], peek: &Peek, now: Duration) -> Answer {
+    pub fn handle(&mut self, session: &mut SessionState, frame: &[u8], peek: &Peek, now: Duration) -> Answer {
         self.log.count_request(peek.op);
         let tag = match peek.op {
             op::BIND_REQUEST => return self.bind(session, frame, peek, now),
@@ -212,7 +212,7 @@ impl Directory {
         None
     }
 
-    fn extended(&mut self, session: &mut Session, frame: &[u8], peek: &Peek, now: Duration) -> Answer {
+    fn extended(&mut self, session: &mut SessionState, frame: &[u8], peek: &Peek, now: Duration) -> Answer {
         let Ok(request) = extended::parse_request(frame, peek) else { return malformed() };
         let allowed = [oid::START_TLS, oid::PASSWORD_MODIFY];
         let mut then = NextStep::ReadRequest;

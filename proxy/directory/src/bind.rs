@@ -3,7 +3,7 @@
 use std::hash::BuildHasher;
 use std::time::Duration;
 
-use crate::answer::{Answer, Directory, NextStep, Session, result_code, single_message};
+use crate::answer::{Answer, Directory, NextStep, SessionState, result_code, single_message};
 use crate::entry::{AccountState, BASE, fold_dn};
 use crate::log::{BindRecord, PasswordKind};
 use crate::message;
@@ -13,7 +13,7 @@ use bindproxy_codec::frame::Peek;
 use bindproxy_codec::{code, element, oid, op};
 
 impl Directory {
-    pub(crate) fn bind(&mut self, session: &mut Session, frame: &[u8], peek: &Peek, now: Duration) -> Answer {
+    pub(crate) fn bind(&mut self, session: &mut SessionState, frame: &[u8], peek: &Peek, now: Duration) -> Answer {
         // Every bind makes the session anonymous first, even one that fails (RFC 4511 section 4.2.1).
         session.identity = None;
         session.restricted = false;
@@ -65,7 +65,7 @@ impl Directory {
     /// lock.
     pub fn log_unprocessed(
         &mut self,
-        session: &mut Session,
+        session: &mut SessionState,
         frame: &[u8],
         peek: &Peek,
         code: Option<u32>,
@@ -80,7 +80,7 @@ impl Directory {
         }
     }
 
-    fn record(&self, session: &Session, frame: &[u8], peek: &Peek, now: Duration) -> BindRecord {
+    fn record(&self, session: &SessionState, frame: &[u8], peek: &Peek, now: Duration) -> BindRecord {
         let (name, password, asked_password_policy) = match bind_request::parse(frame, peek) {
             Ok(bind) => {
                 let name = String::from_utf8_lossy(bind.name).into_owned();
@@ -107,7 +107,7 @@ impl Directory {
         former.map_or_else(|| PasswordKind::Other(self.hasher.hash_one(password)), PasswordKind::Former)
     }
 
-    fn simple_bind(&mut self, session: &mut Session, name: &str, password: &[u8], now: Duration) -> Verdict {
+    fn simple_bind(&mut self, session: &mut SessionState, name: &str, password: &[u8], now: Duration) -> Verdict {
         let plain = |code, diagnostic| Verdict { code, diagnostic, password_policy: None };
         if self.results_from_passwords
             && let Some(code) =
@@ -175,7 +175,13 @@ impl Directory {
     ///
     /// `X-TWO-STEP` and `X-SEALED` exist for tests: the first needs a second message, the second is followed by bytes
     /// that are not LDAP.
-    fn sasl_bind(&self, session: &mut Session, mechanism: &[u8], credentials: &[u8], in_exchange: bool) -> SaslStep {
+    fn sasl_bind(
+        &self,
+        session: &mut SessionState,
+        mechanism: &[u8],
+        credentials: &[u8],
+        in_exchange: bool,
+    ) -> SaslStep {
         let done = |code, diagnostic| SaslStep { code, diagnostic, challenge: None, then: NextStep::ReadRequest };
         match mechanism {
             b"PLAIN" => {

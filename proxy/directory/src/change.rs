@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rasn_ldap::{ChangeOperation, ModifyRequest};
 
-use crate::answer::{Directory, Session, result_code};
+use crate::answer::{Directory, SessionState, result_code};
 use crate::entry::{AccountState, fold_dn};
 use crate::filter::attribute_type;
 use bindproxy_codec::{code, element};
@@ -24,7 +24,12 @@ impl Directory {
     }
 
     /// Checks write access: administrators may change everything, users only their own password.
-    fn may_change(&self, session: &Session, target: usize, password_only: bool) -> Result<(), (u32, &'static str)> {
+    fn may_change(
+        &self,
+        session: &SessionState,
+        target: usize,
+        password_only: bool,
+    ) -> Result<(), (u32, &'static str)> {
         let Some(actor) = session.identity else {
             return Err((result_code::STRONGER_AUTH_REQUIRED, "modifications require authentication"));
         };
@@ -37,7 +42,7 @@ impl Directory {
 
     pub(crate) fn password_modify(
         &mut self,
-        session: &mut Session,
+        session: &mut SessionState,
         value: Option<&[u8]>,
         now: Duration,
     ) -> (u32, &'static str) {
@@ -70,7 +75,7 @@ impl Directory {
 
     pub(crate) fn modify(
         &mut self,
-        session: &mut Session,
+        session: &mut SessionState,
         request: &ModifyRequest,
         now: Duration,
     ) -> (u32, &'static str) {

@@ -12,7 +12,7 @@ use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio_rustls::TlsAcceptor;
 
-use crate::answer::{Answer, NextStep, Session, Tls};
+use crate::answer::{Answer, NextStep, SessionState, Tls};
 use crate::message;
 use crate::script::{Behaviour, OnAccept, Request};
 use crate::shared::{Announcement, Shared};
@@ -29,7 +29,7 @@ const MAX_DELAYED_ANSWERS: usize = 8;
 const LINGER: Duration = Duration::from_millis(500);
 
 /// The next step after a request.
-enum Flow {
+enum SocketAction {
     Next,
     StartTls,
     Echo,
@@ -47,7 +47,7 @@ struct Delivery {
 
 pub(crate) struct Connection {
     shared: Arc<Shared>,
-    session: Session,
+    session: SessionState,
     /// Delayed answers; the connection reads further requests meanwhile.
     tasks: JoinSet<()>,
     delayed_sender: mpsc::Sender<Delivery>,
@@ -68,7 +68,7 @@ pub(crate) async fn serve(
         (Some(_), Stream::Tcp(_)) => Tls::Offered,
         _ => Tls::Unavailable,
     };
-    let session = Session { connection: number, tls, ..Session::default() };
+    let session = SessionState { connection: number, tls, ..SessionState::default() };
     let (delayed_sender, delayed_receiver) = mpsc::channel(MAX_DELAYED_ANSWERS);
     let connection = Connection {
         shared,
@@ -112,23 +112,23 @@ impl Connection {
         }
         let mut buffer = Vec::new();
         loop {
-            let flow = match self.next_frame(&mut stream, &mut buffer).await? {
-                Some(flow) => flow,
+            let action = match self.next_frame(&mut stream, &mut buffer).await? {
+                Some(action) => action,
                 None => {
                     self.wait(&mut stream, &mut buffer, &mut delayed_receiver, &mut announcements, &mut script_changed)
                         .await?
                 }
             };
-            let flow = match flow {
-                Flow::Stall => stall(&mut announcements).await,
-                flow => flow,
+            let action = match action {
+                SocketAction::Stall => stall(&mut announcements).await,
+                action => action,
             };
-            match flow {
-                Flow::Next | Flow::Stall => {}
-                Flow::StartTls => stream = self.handshake(stream).await?,
-                Flow::Echo => return echo(&mut stream).await,
-                Flow::Close => return close(&mut stream).await,
-                Flow::Reset => {
+            match action {
+                SocketAction::Next | SocketAction::Stall => {}
+                SocketAction::StartTls => stream = self.handshake(stream).await?,
+                SocketAction::Echo => return echo(&mut stream).await,
+                SocketAction::Close => return close(&mut stream).await,
+                SocketAction::Reset => {
                     stream.reset();
                     return Ok(());
                 }
@@ -146,14 +146,14 @@ impl Connection {
     }
 
     /// Answers the first request in `buffer` if it is complete.
-    async fn next_frame(&mut self, stream: &mut Stream, buffer: &mut Vec<u8>) -> io::Result<Option<Flow>> {
+    async fn next_frame(&mut self, stream: &mut Stream, buffer: &mut Vec<u8>) -> io::Result<Option<SocketAction>> {
         let peek = match frame::peek(buffer, MAX_MESSAGE_BYTES) {
             Ok(Some(peek)) if buffer.len() >= peek.total => peek,
             Ok(_) => return Ok(None),
             Err(_) => {
                 let notice = build::notice_of_disconnection(code::PROTOCOL_ERROR, "decoding error");
                 self.write(stream, &notice, None).await?;
-                return Ok(Some(Flow::Close));
+                return Ok(Some(SocketAction::Close));
             }
         };
         let rest = buffer.split_off(peek.total);
@@ -169,7 +169,7 @@ impl Connection {
         delayed_receiver: &mut mpsc::Receiver<Delivery>,
         announcements: &mut broadcast::Receiver<Announcement>,
         script_changed: &mut watch::Receiver<()>,
-    ) -> io::Result<Flow> {
+    ) -> io::Result<SocketAction> {
         let (idle, notice) = {
             let script = self.shared.script.lock();
             (script.close_idle_after, script.notice_when_idle)
@@ -181,33 +181,33 @@ impl Connection {
             }
         };
         tokio::select! {
-            read = stream.read_buf(buffer) => Ok(if read? == 0 { Flow::Close } else { Flow::Next }),
+            read = stream.read_buf(buffer) => Ok(if read? == 0 { SocketAction::Close } else { SocketAction::Next }),
             Some(delivery) = delayed_receiver.recv() => {
                 self.write(stream, &delivery.bytes, delivery.pace).await?;
-                Ok(Flow::Next)
+                Ok(SocketAction::Next)
             }
-            Some(_) = self.tasks.join_next(), if !self.tasks.is_empty() => Ok(Flow::Next),
+            Some(_) = self.tasks.join_next(), if !self.tasks.is_empty() => Ok(SocketAction::Next),
             announcement = announcements.recv() => match announcement {
                 Ok(Announcement::Notice(code)) => {
                     self.write(stream, &build::notice_of_disconnection(code, "going away"), None).await?;
-                    Ok(Flow::Close)
+                    Ok(SocketAction::Close)
                 }
-                Ok(Announcement::Close) => Ok(Flow::Close),
-                Ok(Announcement::Reset) => Ok(Flow::Reset),
+                Ok(Announcement::Close) => Ok(SocketAction::Close),
+                Ok(Announcement::Reset) => Ok(SocketAction::Reset),
                 Ok(Announcement::Say(bytes)) => {
                     stream.write_all(&bytes).await?;
                     stream.flush().await?;
-                    Ok(Flow::Next)
+                    Ok(SocketAction::Next)
                 }
-                Err(RecvError::Lagged(_)) => Ok(Flow::Next),
-                Err(RecvError::Closed) => Ok(Flow::Close),
+                Err(RecvError::Lagged(_)) => Ok(SocketAction::Next),
+                Err(RecvError::Closed) => Ok(SocketAction::Close),
             },
-            () = changed(script_changed) => Ok(Flow::Next),
+            () = changed(script_changed) => Ok(SocketAction::Next),
             () = idle_timeout => {
                 if notice {
                     self.write(stream, &build::notice_of_disconnection(code::UNAVAILABLE, "idle"), None).await?;
                 }
-                Ok(Flow::Close)
+                Ok(SocketAction::Close)
             }
         }
     }
@@ -230,7 +230,7 @@ impl Connection {
         }
     }
 
-    async fn request(&mut self, stream: &mut Stream, frame: &[u8], peek: &Peek) -> io::Result<Flow> {
+    async fn request(&mut self, stream: &mut Stream, frame: &[u8], peek: &Peek) -> io::Result<SocketAction> {
         if peek.op == op::ABANDON_REQUEST {
             self.abandon(frame, peek);
         }
@@ -247,22 +247,22 @@ impl Connection {
             Behaviour::Silence { evaluated } => self.handle_without_answer(frame, peek, evaluated),
             Behaviour::Stall { evaluated } => {
                 self.handle_without_answer(frame, peek, evaluated);
-                return Ok(Flow::Stall);
+                return Ok(SocketAction::Stall);
             }
             Behaviour::Close { evaluated } => {
                 self.handle_without_answer(frame, peek, evaluated);
-                return Ok(Flow::Close);
+                return Ok(SocketAction::Close);
             }
             Behaviour::Reset { evaluated } => {
                 self.handle_without_answer(frame, peek, evaluated);
-                return Ok(Flow::Reset);
+                return Ok(SocketAction::Reset);
             }
             Behaviour::Notice { evaluated, code } => {
                 self.handle_without_answer(frame, peek, evaluated);
                 let operation =
                     message::extended(code, "going away", Some(bindproxy_codec::oid::NOTICE_OF_DISCONNECTION), None);
                 self.write(stream, &message::message(0, &operation, &[]), None).await?;
-                return Ok(Flow::Close);
+                return Ok(SocketAction::Close);
             }
             Behaviour::Garbage(bytes) => {
                 self.log_unprocessed(frame, peek, None);
@@ -303,7 +303,7 @@ impl Connection {
                 self.log_unprocessed(frame, peek, Some(result.code));
                 if !result.delay.is_zero() {
                     self.reply_later(id, result.message(id, peek.op), tokio::time::sleep(result.delay));
-                    return Ok(Flow::Next);
+                    return Ok(SocketAction::Next);
                 }
                 let answer = Answer { messages: vec![result.message(id, peek.op)], then: NextStep::ReadRequest };
                 return self.reply(stream, answer, |bytes| bytes, None).await;
@@ -319,7 +319,7 @@ impl Connection {
                 self.pending.insert(id, handle);
             }
         }
-        Ok(Flow::Next)
+        Ok(SocketAction::Next)
     }
 
     /// Sends an answer when `due` ends, unless the client abandons the operation before.
@@ -340,7 +340,7 @@ impl Connection {
         answer: Answer,
         change: impl Fn(Vec<u8>) -> Vec<u8>,
         pace: Option<Duration>,
-    ) -> io::Result<Flow> {
+    ) -> io::Result<SocketAction> {
         let Answer { messages, then } = answer;
         if !messages.is_empty() {
             self.write(stream, &change(messages.concat()), pace).await?;
@@ -348,10 +348,10 @@ impl Connection {
             self.write(stream, &held, None).await?;
         }
         Ok(match then {
-            NextStep::ReadRequest => Flow::Next,
-            NextStep::StartTls => Flow::StartTls,
-            NextStep::Close => Flow::Close,
-            NextStep::Echo => Flow::Echo,
+            NextStep::ReadRequest => SocketAction::Next,
+            NextStep::StartTls => SocketAction::StartTls,
+            NextStep::Close => SocketAction::Close,
+            NextStep::Echo => SocketAction::Echo,
         })
     }
 
@@ -393,11 +393,11 @@ async fn changed(script: &mut watch::Receiver<()>) {
 }
 
 /// Waits for an announcement that ends the connection, and ignores everything else.
-async fn stall(announcements: &mut broadcast::Receiver<Announcement>) -> Flow {
+async fn stall(announcements: &mut broadcast::Receiver<Announcement>) -> SocketAction {
     loop {
         match announcements.recv().await {
-            Ok(Announcement::Close) | Err(RecvError::Closed) => return Flow::Close,
-            Ok(Announcement::Reset) => return Flow::Reset,
+            Ok(Announcement::Close) | Err(RecvError::Closed) => return SocketAction::Close,
+            Ok(Announcement::Reset) => return SocketAction::Reset,
             Ok(Announcement::Notice(_) | Announcement::Say(_)) | Err(RecvError::Lagged(_)) => {}
         }
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rasn_ldap::{CompareRequest, SearchRequest, SearchRequestScope};
 
-use crate::answer::{Answer, Directory, NextStep, Session, Tls, result_code};
+use crate::answer::{Answer, Directory, NextStep, SessionState, Tls, result_code};
 use crate::entry::{BASE, Entry, fold_dn};
 use crate::filter::{self, Values};
 use crate::message;
@@ -31,7 +31,7 @@ impl Values for View<'_> {
 }
 
 impl Directory {
-    pub(crate) fn search(&mut self, session: &Session, message_id: u32, search: &SearchRequest) -> Answer {
+    pub(crate) fn search(&mut self, session: &SessionState, message_id: u32, search: &SearchRequest) -> Answer {
         let done = |code: u32, matched: &str| {
             let operation = message::result(op::SEARCH_RESULT_DONE, code, matched.as_bytes(), b"", b"");
             message::message(message_id, &operation, &[])
@@ -74,7 +74,7 @@ impl Directory {
         Answer { messages, then: NextStep::ReadRequest }
     }
 
-    pub(crate) fn compare(&mut self, session: &Session, compare: &CompareRequest) -> (u32, String) {
+    pub(crate) fn compare(&mut self, session: &SessionState, compare: &CompareRequest) -> (u32, String) {
         let Some(key) = fold_dn(&compare.entry) else { return (result_code::INVALID_DN_SYNTAX, String::new()) };
         let Some(&index) = self.names.get(&key) else {
             return (result_code::NO_SUCH_OBJECT, self.closest_existing_parent(&key));
@@ -90,7 +90,7 @@ impl Directory {
         (code, String::new())
     }
 
-    fn view(&self, session: &Session, index: usize) -> View<'_> {
+    fn view(&self, session: &SessionState, index: usize) -> View<'_> {
         let entry = &self.entries[index];
         let account = &self.accounts[index];
         let mut operational = vec![("entryDN".to_owned(), vec![entry.dn.clone().into_bytes()])];
@@ -108,7 +108,7 @@ impl Directory {
         View { entry, operational, shows_password: administrator || session.identity == Some(index) }
     }
 
-    fn root_dse(&self, session: &Session) -> (Entry, Attributes) {
+    fn root_dse(&self, session: &SessionState) -> (Entry, Attributes) {
         let root = Entry::new("", &[("objectClass", "top")]);
         let list = |values: &[&[u8]]| values.iter().map(|value| value.to_vec()).collect::<Vec<_>>();
         let mut operational = vec![

@@ -22,7 +22,7 @@ use bindproxy_codec::shape::{self, Shape};
 use bindproxy_codec::{edit, element, oid, op, paged, well_formed};
 use bindproxy_core::cluster::message::Message;
 use bindproxy_core::cluster::wire;
-use bindproxy_directory::answer::Session;
+use bindproxy_directory::answer::SessionState;
 use bindproxy_directory::entry::default_entries;
 use bindproxy_directory::message::with_long_lengths;
 use bindproxy_directory::{Directory, Flavour, Policy};
@@ -282,7 +282,7 @@ pub fn search(data: &[u8]) {
 /// long length fields.
 pub fn directory(data: &[u8]) {
     let mut directory = Directory::new(default_entries(), Policy::default(), Flavour::default(), false);
-    let mut session = Session::default();
+    let mut session = SessionState::default();
     let mut rest = data;
     while let Some((frame, peek)) = message(rest) {
         rest = &rest[peek.total..];

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::queue::Queues;
-use super::record::{Connection, Ending, Identity, Record, Request};
+use super::record::{AccessRecord, Connection, Ending, Identity, Request};
 use crate::clock::{Clock, Precise};
 
 /// One worker's end of the queues.
@@ -21,7 +21,7 @@ pub struct Pending {
     recorder: Rc<Recorder>,
     began: Precise,
     /// `None` once it is queued or discarded.
-    record: Option<Record>,
+    record: Option<AccessRecord>,
 }
 
 impl Recorder {
@@ -39,7 +39,7 @@ impl Recorder {
         request: Request,
         began: Precise,
     ) -> Pending {
-        let record = Record {
+        let record = AccessRecord {
             connection,
             message_id,
             identity,

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::record::{Record, Request};
+use super::record::{AccessRecord, Request};
 use crate::metrics::{AuditResult, Metrics};
 
 /// The memory of all records, until they are written. It lasts about three seconds at 10,000 searches a second.
@@ -15,7 +15,7 @@ const MAX_BYTES: usize = 20 * 1024 * 1024;
 const MAX_BYTES_FOR_SEARCHES: usize = 16 * 1024 * 1024;
 
 pub struct Queues {
-    of_workers: Box<[Mutex<Vec<Record>>]>,
+    of_workers: Box<[Mutex<Vec<AccessRecord>>]>,
     bytes: AtomicUsize,
     has_overflowed: AtomicBool,
     filled: Notify,
@@ -25,7 +25,7 @@ pub struct Queues {
 /// Records that were taken out of the queues. They count against the budget until the batch is dropped.
 pub struct Batch<'a> {
     queues: &'a Queues,
-    of_workers: Vec<Vec<Record>>,
+    of_workers: Vec<Vec<AccessRecord>>,
 }
 
 impl Queues {
@@ -41,7 +41,7 @@ impl Queues {
     }
 
     /// Adds a record, or drops and counts it. Never waits for the writer.
-    pub(super) fn push(&self, worker: usize, record: Record) {
+    pub(super) fn push(&self, worker: usize, record: AccessRecord) {
         let limit = match record.request {
             Request::Search { .. } | Request::Compare { .. } => MAX_BYTES_FOR_SEARCHES,
             Request::Bind { .. } | Request::Write { .. } | Request::Rename { .. } => MAX_BYTES,
@@ -84,13 +84,13 @@ impl Queues {
 
 impl Batch<'_> {
     /// Returns the records. Those of one connection are in the order in which its operations ended.
-    pub fn records(&self) -> impl Iterator<Item = &Record> {
+    pub fn records(&self) -> impl Iterator<Item = &AccessRecord> {
         self.of_workers.iter().flatten()
     }
 }
 
 impl Drop for Batch<'_> {
     fn drop(&mut self) {
-        self.queues.bytes.fetch_sub(self.records().map(Record::queued_bytes).sum(), Ordering::Relaxed);
+        self.queues.bytes.fetch_sub(self.records().map(AccessRecord::queued_bytes).sum(), Ordering::Relaxed);
     }
 }

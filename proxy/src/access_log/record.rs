@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::codec::code;
 
 #[derive(Debug)]
-pub struct Record {
+pub struct AccessRecord {
     pub connection: Arc<Connection>,
     pub message_id: u32,
     /// Who is logged in. For a bind, who tries to log in.
@@ -123,7 +123,7 @@ impl Ending {
     }
 }
 
-impl Record {
+impl AccessRecord {
     /// Returns whether it is a simple bind with result 49. `audit` sums those up for each device, so that a phone with an
     /// old password cannot flood the log. The bind of a stopped source is in no such sum, and may have had the right password.
     pub(super) fn is_failed_simple_bind(&self) -> bool {

@@ -9,7 +9,7 @@ use bindproxy_core::time::ProcessTick;
 use super::paging::Paging;
 use super::sharing::{Class, is_harmless, is_listing};
 use super::state::Login;
-use super::{Flow, Session};
+use super::{Next, Session};
 use crate::codec::frame::Peek;
 use crate::codec::{extended, oid};
 use crate::metrics::{Operation, OwnReason, RequestResult, UpstreamResult};
@@ -22,7 +22,7 @@ use crate::upstream::server::session_slots::HeldByClients;
 use crate::upstream::shared::membership::Membership;
 use crate::worker::sessions::Phase;
 
-const LOGIN_LOST: Flow = Flow::Disconnect(End::Closed(Closing::LoginLost));
+const LOGIN_LOST: Next = Next::Disconnect(End::Closed(Closing::LoginLost));
 
 impl Session {
     /// Prepares the attached connection for a request. Returns false if there is none that fits, and the session must
@@ -72,12 +72,12 @@ impl Session {
 
     /// Attaches a connection for the client's next request, or answers that request with an error. Only an anonymous
     /// session gets one from the pool, because the operations of any other would run as anonymous on it.
-    pub(super) async fn attach_for(&mut self, request: &Peek, class: Class) -> Flow {
+    pub(super) async fn attach_for(&mut self, request: &Peek, class: Class) -> Next {
         let error = match &self.login {
             Login::Anonymous => match self.attach_anonymous(request, class).await {
                 Ok(attached) => {
                     self.attached = Some(attached);
-                    return Flow::Continue;
+                    return Next::Continue;
                 }
                 Err(error) => error,
             },
@@ -88,7 +88,7 @@ impl Session {
             }
         };
         self.refuse_request(request, error);
-        Flow::Continue
+        Next::Continue
     }
 
     async fn attach_anonymous(&mut self, request: &Peek, class: Class) -> Result<Attachment, CheckoutError> {
@@ -132,40 +132,40 @@ impl Session {
     }
 
     /// Finds a connection for a logged-in session among those of its group.
-    async fn attach_in_group(&mut self, request: &Peek, class: Class) -> Flow {
+    async fn attach_in_group(&mut self, request: &Peek, class: Class) -> Next {
         let Some(Attachment::Shared(channel)) = &mut self.attached else { return LOGIN_LOST };
         let metrics = &self.worker.shared.metrics.sharing;
         if !channel.has_paging_place() {
             self.paging = Paging::default();
         }
-        let (refusal, flow) = match class {
+        let (refusal, next) = match class {
             _ if !channel.has_connection() => (Refusal::ConnectionLost, LOGIN_LOST),
-            Class::Shared => return Flow::Continue,
+            Class::Shared => return Next::Continue,
             Class::Paged if !self.paging.allows(&self.client.unread[..request.total], request) => {
-                (Refusal::OldCookie, Flow::Continue)
+                (Refusal::OldCookie, Next::Continue)
             }
             Class::Paged => {
                 if channel.take_paging_place().await || !channel.has_connection() {
-                    return Flow::Continue;
+                    return Next::Continue;
                 }
-                (Refusal::NoPagingPlace, Flow::Continue)
+                (Refusal::NoPagingPlace, Next::Continue)
             }
             Class::Own(reason) => {
                 if let Some(own) = channel.claim().await {
                     metrics.own_connection(reason);
                     self.attached = Some(Attachment::Own(own, None));
-                    return Flow::Continue;
+                    return Next::Continue;
                 }
                 // The request can only work after a new bind, which gives the client a connection of its own. An
                 // application does not read that advice in the error, but it does bind again after a disconnection.
-                (Refusal::NeedsOwnConnection, Flow::Disconnect(Closing::NeedsOwnConnection.into()))
+                (Refusal::NeedsOwnConnection, Next::Disconnect(Closing::NeedsOwnConnection.into()))
             }
         };
         if matches!(refusal, Refusal::NoPagingPlace | Refusal::NeedsOwnConnection) {
             metrics.refused.inc();
         }
         self.refuse_request(request, refusal);
-        flow
+        next
     }
 
     /// Records the result of a paged search.
@@ -253,15 +253,15 @@ impl Session {
     }
 
     /// Refuses an operation of a bound client that could not keep its connection.
-    fn refuse_unattached(&mut self, request: &Peek, held: HeldByClients) -> Flow {
+    fn refuse_unattached(&mut self, request: &Peek, held: HeldByClients) -> Next {
         self.worker.shared.metrics.pool_queue().timeouts.inc();
         let can_bind_again = self.worker.with_settings(|settings| settings.targets.has_room_again(&held));
         self.refuse_request(request, CheckoutError::from(held));
         if can_bind_again {
             // The proxy cannot restore the login without the password, so the client must bind again.
-            return Flow::Disconnect(Closing::RoomAgain.into());
+            return Next::Disconnect(Closing::RoomAgain.into());
         }
-        Flow::Continue
+        Next::Continue
     }
 
     /// Gives the upstream connection back. The pool closes it if the next session could notice traces of this one.
@@ -285,7 +285,7 @@ impl Session {
     /// cannot restore the login, and the next operation would run as anonymous. An anonymous session goes on, except
     /// between two pages of a search. Its cookie is unknown on any other connection, and 389 DS would then answer as if
     /// the search were not paged.
-    pub(super) fn lose_upstream(&mut self, detail: &str) -> Flow {
+    pub(super) fn lose_upstream(&mut self, detail: &str) -> Next {
         let was_paging = std::mem::take(&mut self.paging).is_open();
         self.last_server = None;
         if let Some(attached) = self.attached.take() {
@@ -306,9 +306,9 @@ impl Session {
                 }
             }
             match (is_cut_off, attached.is_mid_message()) {
-                (true, true) => return Flow::End(Closing::Backlog.into()),
-                (true, false) => return Flow::Disconnect(Closing::Backlog.into()),
-                (false, true) => return Flow::End(End::Explained(Closing::AnswerCutShort, detail.to_owned())),
+                (true, true) => return Next::End(Closing::Backlog.into()),
+                (true, false) => return Next::Disconnect(Closing::Backlog.into()),
+                (false, true) => return Next::End(End::Explained(Closing::AnswerCutShort, detail.to_owned())),
                 (false, false) => {}
             }
             if let Attachment::Shared(mut channel) = attached
@@ -316,10 +316,10 @@ impl Session {
             {
                 channel.start_over();
                 self.attached = Some(Attachment::Shared(channel));
-                return Flow::Continue;
+                return Next::Continue;
             }
         }
-        if self.login == Login::Anonymous && !was_paging { Flow::Continue } else { LOGIN_LOST }
+        if self.login == Login::Anonymous && !was_paging { Next::Continue } else { LOGIN_LOST }
     }
 
     /// Answers the client's next request with the reason for the missing connection, and removes it.

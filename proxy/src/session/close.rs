@@ -12,7 +12,7 @@ use crate::refusal::End;
 const LAST_ANSWERS_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Session {
-    /// `is_orderly` is true if the session ends between two messages, see [`super::Flow::Disconnect`].
+    /// `is_orderly` is true if the session ends between two messages, see [`super::Next::Disconnect`].
     pub(super) async fn close(mut self: Box<Self>, end: End, is_orderly: bool) {
         if is_orderly {
             let has_unanswered_request = !self.operations.is_empty() || !self.client.unread.is_empty();

@@ -7,14 +7,14 @@
 
 use std::cell::Cell;
 
-use super::{Flow, Session};
+use super::{Next, Session};
 use crate::net::stream::Liveness;
 use crate::refusal::{Closing, End};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 
-pub(super) const LOST: Flow = Flow::Disconnect(End::Closed(Closing::DedicatedLost));
+pub(super) const LOST: Next = Next::Disconnect(End::Closed(Closing::DedicatedLost));
 
 #[derive(Default)]
 pub(super) struct Dedicated {

@@ -4,14 +4,14 @@
 //! only be disconnected, because the proxy keeps no password with which to log in elsewhere.
 
 use super::state::Login;
-use super::{Flow, Session};
+use super::{Next, Session};
 use crate::refusal::Closing;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::health::advice::Advice;
 use crate::worker::sessions::Phase;
 
 impl Session {
-    pub(super) async fn follow_server(&mut self) -> Flow {
+    pub(super) async fn follow_server(&mut self) -> Next {
         self.is_leaving = false;
         if !self.test_connection().await {
             return self.lose_upstream("the directory server does not answer on an open connection");
@@ -22,20 +22,20 @@ impl Session {
             Advice::Leave => {}
             Advice::Stay if can_move && self.has_own_connection() && self.has_better_server() => {}
             Advice::Stay if self.is_due_to_fail_back(self.worker.now()) && !can_move => {
-                return Flow::Disconnect(Closing::FailBack.into());
+                return Next::Disconnect(Closing::FailBack.into());
             }
-            Advice::Stay => return Flow::Continue,
+            Advice::Stay => return Next::Continue,
         }
         if matches!(self.phase(), Phase::Working | Phase::Stalled) {
             self.is_leaving = true;
-            return Flow::Continue;
+            return Next::Continue;
         }
         if !can_move {
-            return Flow::Disconnect(Closing::ServerOutOfUse.into());
+            return Next::Disconnect(Closing::ServerOutOfUse.into());
         }
         self.detach();
         self.last_server = None;
-        Flow::Continue
+        Next::Continue
     }
 
     /// Lets the pool test a failing server on this connection, if the session is idle. Returns false if the connection

@@ -1,7 +1,7 @@
 //! Serves one client.
 //!
 //! A pass over the two sockets ([`pump`]) moves requests ([`requests`]) and answers ([`responses`]). Work that has to
-//! wait is a [`Step`] with a module of its own: a bind ([`bind`]), StartTLS ([`start_tls`]), getting an upstream
+//! wait is a [`SessionStep`] with a module of its own: a bind ([`bind`]), StartTLS ([`start_tls`]), getting an upstream
 //! connection ([`attach`]), a SASL security layer ([`tunnel`]), closing ([`close`]).
 
 pub mod attach;
@@ -99,7 +99,7 @@ pub struct Session {
 
 /// Work that a pass over the sockets cannot do without waiting.
 #[derive(Debug)]
-pub enum Step {
+pub enum SessionStep {
     /// The client disconnected or sent an unbind.
     Closed(End),
     /// The client sent something that is not an LDAP request, or is too long (RFC 4511 section 5.3).
@@ -121,9 +121,9 @@ pub enum Step {
     Commanded(Command),
 }
 
-/// What the session does after a [`Step`].
+/// What the session does after a [`SessionStep`].
 #[derive(Debug)]
-pub enum Flow {
+pub enum Next {
     Continue,
     End(End),
     /// End between two messages, so that the client can read its last answers, and a notice of disconnection if one is due.
@@ -171,7 +171,7 @@ impl Session {
         let (end, is_orderly) = loop {
             let step = match poll_fn(|cx| self.poll_pass(cx)).await {
                 // Nearly every session ends here. Allocating and wiping the future of a step for that is a waste.
-                Step::Closed(end) => {
+                SessionStep::Closed(end) => {
                     self.handle.work();
                     break (end, false);
                 }
@@ -180,9 +180,9 @@ impl Session {
             self.handle.work();
             // The future of a step is large and short-lived. Boxed, it takes no memory from an idle session.
             match Box::pin(self.perform(step)).await {
-                Flow::Continue => {}
-                Flow::End(end) => break (end, false),
-                Flow::Disconnect(end) => break (end, true),
+                Next::Continue => {}
+                Next::End(end) => break (end, false),
+                Next::Disconnect(end) => break (end, true),
             }
         };
         Box::pin(self.close(end, is_orderly)).await;
@@ -206,23 +206,23 @@ impl Session {
         error.to_request(operation.message_id, operation.request, self.client_for_refusal()).unwrap_or_default()
     }
 
-    async fn perform(&mut self, step: Step) -> Flow {
-        let flow = match step {
-            Step::Closed(end) => Flow::End(end),
-            Step::Malformed(end) => Flow::Disconnect(end),
-            Step::FinishOutstanding => self.finish_outstanding().await,
-            Step::AwaitIdenticalSearch(ended) => self.await_identical_search(ended).await,
-            Step::Bind(bind, plan) => {
+    async fn perform(&mut self, step: SessionStep) -> Next {
+        let next = match step {
+            SessionStep::Closed(end) => Next::End(end),
+            SessionStep::Malformed(end) => Next::Disconnect(end),
+            SessionStep::FinishOutstanding => self.finish_outstanding().await,
+            SessionStep::AwaitIdenticalSearch(ended) => self.await_identical_search(ended).await,
+            SessionStep::Bind(bind, plan) => {
                 BindExchange::new(self, &bind).run(plan).await;
                 self.end_record();
-                Flow::Continue
+                Next::Continue
             }
-            Step::StartTls { message_id } => self.start_tls(message_id).await,
-            Step::Attach(request, class) => self.attach_for(&request, class).await,
-            Step::Tunnel => self.tunnel().await,
-            Step::UpstreamLost(detail) => self.lose_upstream(&detail),
-            Step::Commanded(command) => self.obey(command).await,
+            SessionStep::StartTls { message_id } => self.start_tls(message_id).await,
+            SessionStep::Attach(request, class) => self.attach_for(&request, class).await,
+            SessionStep::Tunnel => self.tunnel().await,
+            SessionStep::UpstreamLost(detail) => self.lose_upstream(&detail),
+            SessionStep::Commanded(command) => self.obey(command).await,
         };
-        if matches!(flow, Flow::Continue) && self.has_lost_dedicated() { dedicated::LOST } else { flow }
+        if matches!(next, Next::Continue) && self.has_lost_dedicated() { dedicated::LOST } else { next }
     }
 }

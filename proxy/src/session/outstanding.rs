@@ -4,7 +4,7 @@ use std::future::poll_fn;
 use std::task::{Poll, ready};
 use std::time::Duration;
 
-use super::{Flow, Session, Step};
+use super::{Next, Session, SessionStep};
 use crate::refusal::{Closing, End};
 use crate::worker::READ_BYTES;
 
@@ -13,7 +13,7 @@ const OUTSTANDING_GRACE: Duration = Duration::from_secs(1);
 
 impl Session {
     /// Waits a moment for outstanding operations, then abandons the rest.
-    pub(super) async fn finish_outstanding(&mut self) -> Flow {
+    pub(super) async fn finish_outstanding(&mut self) -> Next {
         let finishing = poll_fn(|cx| {
             let worker = self.worker.clone();
             let mut scratch = worker.scratch.borrow_mut();
@@ -29,12 +29,12 @@ impl Session {
         });
         match tokio::time::timeout(OUTSTANDING_GRACE, finishing).await {
             Ok(None) => {}
-            Ok(Some(Step::UpstreamLost(detail))) => match self.lose_upstream(&detail) {
+            Ok(Some(SessionStep::UpstreamLost(detail))) => match self.lose_upstream(&detail) {
                 // A bound session can continue here, because the waiting bind gives it a new identity.
-                Flow::Continue | Flow::Disconnect(_) => self.attached = None,
-                end @ Flow::End(_) => return end,
+                Next::Continue | Next::Disconnect(_) => self.attached = None,
+                end @ Next::End(_) => return end,
             },
-            Ok(Some(_)) => return Flow::End(End::Client),
+            Ok(Some(_)) => return Next::End(End::Client),
             Err(_) => {
                 for operation in self.operations.take_all() {
                     if let Some(attached) = &mut self.attached {
@@ -43,7 +43,7 @@ impl Session {
                 }
                 if !matches!(tokio::time::timeout(OUTSTANDING_GRACE, self.end_message()).await, Ok(Ok(()))) {
                     // The client could not tell where the next answer begins.
-                    return Flow::End(Closing::AnswerCutShort.into());
+                    return Next::End(Closing::AnswerCutShort.into());
                 }
                 let flushed = poll_fn(|cx| self.poll_flush_upstream(cx));
                 if !matches!(tokio::time::timeout(OUTSTANDING_GRACE, flushed).await, Ok(Ok(()))) {
@@ -51,7 +51,7 @@ impl Session {
                 }
             }
         }
-        Flow::Continue
+        Next::Continue
     }
 
     /// Passes on the rest of the message that the client has a part of, and nothing behind it.

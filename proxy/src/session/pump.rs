@@ -1,5 +1,5 @@
 //! One pass over the two sockets of a session: writes the backlogs, reads, processes requests and answers, and writes
-//! again, until both sockets would block or a [`Step`] is necessary.
+//! again, until both sockets would block or a [`SessionStep`] is necessary.
 //!
 //! Reads use the worker's buffers, so an idle session owns none. Bytes that a socket does not accept at once go to a
 //! backlog, and while one side has a backlog, nothing more is read for it.
@@ -14,7 +14,7 @@ use zeroize::Zeroize as _;
 use super::requests::Taken;
 use super::responses::PassedOn;
 use super::state::Login;
-use super::{Session, Step};
+use super::{Session, SessionStep};
 use crate::codec::frame;
 use crate::refusal::{Closing, End};
 use crate::upstream::attachment::Attachment;
@@ -31,10 +31,10 @@ const ANSWER_BYTES_PER_REQUEST_BYTE: usize = 16;
 const MIN_ANSWER_BYTES: usize = 4 * 1024;
 
 impl Session {
-    /// Moves bytes until both sockets would block. Ready with a [`Step`] if something else has to be done.
-    pub(super) fn poll_pass(&mut self, cx: &mut Context<'_>) -> Poll<Step> {
+    /// Moves bytes until both sockets would block. Ready with a [`SessionStep`] if something else has to be done.
+    pub(super) fn poll_pass(&mut self, cx: &mut Context<'_>) -> Poll<SessionStep> {
         if let Some(command) = self.handle.take_command() {
-            return Poll::Ready(Step::Commanded(command));
+            return Poll::Ready(SessionStep::Commanded(command));
         }
         let worker = self.worker.clone();
         let mut scratch = worker.scratch.borrow_mut();
@@ -43,12 +43,12 @@ impl Session {
             if self.client.needs_flush()
                 && let Poll::Ready(Err(())) = self.poll_flush_client(cx)
             {
-                return Poll::Ready(Step::Closed(End::Client));
+                return Poll::Ready(SessionStep::Closed(End::Client));
             }
             if self.attached.is_some()
                 && let Poll::Ready(Err(detail)) = self.poll_flush_upstream(cx)
             {
-                return Poll::Ready(Step::UpstreamLost(detail));
+                return Poll::Ready(SessionStep::UpstreamLost(detail));
             }
             let answers = match self.poll_answers(cx, &mut scratch) {
                 Poll::Ready(Ok(bytes)) => bytes,
@@ -61,7 +61,7 @@ impl Session {
                 Poll::Pending => 0,
             };
             if self.is_large_request_overdue(cx) {
-                return Poll::Ready(Step::Commanded(Command::CloseUnfinished));
+                return Poll::Ready(SessionStep::Commanded(Command::CloseUnfinished));
             }
             self.free_paging_place();
             if answers + requests == 0 {
@@ -83,13 +83,13 @@ impl Session {
         }
         self.handle.note_own_connection(matches!(self.attached, Some(Attachment::Own(..))));
         if worker.is_draining() && !matches!(phase, Phase::Working | Phase::Stalled) {
-            return Poll::Ready(Step::Commanded(Command::Drain));
+            return Poll::Ready(SessionStep::Commanded(Command::Drain));
         }
         if self.is_leaving && !matches!(phase, Phase::Working | Phase::Stalled) {
-            return Poll::Ready(Step::Commanded(Command::FollowServer));
+            return Poll::Ready(SessionStep::Commanded(Command::FollowServer));
         }
         if self.is_due_to_detach(cx, phase) {
-            return Poll::Ready(Step::Commanded(Command::Detach));
+            return Poll::Ready(SessionStep::Commanded(Command::Detach));
         }
         if let Some(Attachment::Own(_, Some(membership))) = &self.attached {
             membership.keeps_connection(cx);
@@ -115,7 +115,7 @@ impl Session {
 
     /// Reads from the directory once, passes the answers on, and returns the number of bytes. Pending if there is
     /// nothing to read, or if the client has not accepted earlier answers.
-    fn poll_answers(&mut self, cx: &mut Context<'_>, scratch: &mut Scratch) -> Poll<Result<usize, Step>> {
+    fn poll_answers(&mut self, cx: &mut Context<'_>, scratch: &mut Scratch) -> Poll<Result<usize, SessionStep>> {
         if self.client.is_stalled() {
             return Poll::Pending;
         }
@@ -131,7 +131,7 @@ impl Session {
         };
         let received = match ready!(attached.poll_receive(cx, &mut scratch.read[..end])) {
             Ok(received) => received,
-            Err(error) => return Poll::Ready(Err(Step::UpstreamLost(error.to_string()))),
+            Err(error) => return Poll::Ready(Err(SessionStep::UpstreamLost(error.to_string()))),
         };
         let Scratch { read, to_client, .. } = scratch;
         to_client.clear();
@@ -143,22 +143,26 @@ impl Session {
             to_client.extend_from_slice(unchanged);
             self.client.send(cx, to_client);
         }
-        Poll::Ready(lost.map_or(Ok(received), |lost| Err(Step::UpstreamLost(lost))))
+        Poll::Ready(lost.map_or(Ok(received), |lost| Err(SessionStep::UpstreamLost(lost))))
     }
 
     /// Reads answers while a bind waits for outstanding operations. `None` means that it can be called again.
-    pub(super) fn poll_answers_only(&mut self, cx: &mut Context<'_>, scratch: &mut Scratch) -> Poll<Option<Step>> {
+    pub(super) fn poll_answers_only(
+        &mut self,
+        cx: &mut Context<'_>,
+        scratch: &mut Scratch,
+    ) -> Poll<Option<SessionStep>> {
         if ready!(self.poll_flush_client(cx)).is_err() {
-            return Poll::Ready(Some(Step::Closed(End::Client)));
+            return Poll::Ready(Some(SessionStep::Closed(End::Client)));
         }
         if let Poll::Ready(Err(detail)) = self.poll_flush_upstream(cx) {
-            return Poll::Ready(Some(Step::UpstreamLost(detail)));
+            return Poll::Ready(Some(SessionStep::UpstreamLost(detail)));
         }
         self.poll_answers(cx, scratch).map(Result::err)
     }
 
     /// Processes the requests that are left from the last read, or those of a new read. Returns the number of bytes.
-    fn poll_requests(&mut self, cx: &mut Context<'_>, scratch: &mut Scratch) -> Poll<Result<usize, Step>> {
+    fn poll_requests(&mut self, cx: &mut Context<'_>, scratch: &mut Scratch) -> Poll<Result<usize, SessionStep>> {
         // Nothing more is read from a client that does not read its answers, or while the directory does not read the
         // client's requests.
         self.awaits_answers &= self.is_answering();
@@ -195,12 +199,12 @@ impl Session {
             None => READ_BYTES,
         };
         let received = match self.client.transport.poll_receive(cx, &mut read[..room]) {
-            Poll::Ready(Ok(0)) => return Poll::Ready(Err(Step::Closed(End::Client))),
+            Poll::Ready(Ok(0)) => return Poll::Ready(Err(SessionStep::Closed(End::Client))),
             Poll::Ready(Ok(received)) => received,
             Poll::Ready(Err(error)) if self.client.is_new_to_tls => {
-                return Poll::Ready(Err(Step::Closed(End::of_first_read_over_tls(&error))));
+                return Poll::Ready(Err(SessionStep::Closed(End::of_first_read_over_tls(&error))));
             }
-            Poll::Ready(Err(error)) => return Poll::Ready(Err(Step::Closed(End::of_read(&error)))),
+            Poll::Ready(Err(error)) => return Poll::Ready(Err(SessionStep::Closed(End::of_read(&error)))),
             Poll::Pending => {
                 if !self.client.unread.is_empty() {
                     self.handle.await_rest(|| self.rest_deadline());
@@ -245,7 +249,7 @@ impl Session {
         mut bytes: Vec<u8>,
         to_client: &mut Vec<u8>,
         to_upstream: &mut Vec<u8>,
-    ) -> Result<(), Step> {
+    ) -> Result<(), SessionStep> {
         let taken = self.take_requests(&bytes, to_client, to_upstream);
         if taken.bytes > 0 || taken.step.is_some() {
             self.handle.stop_awaiting_rest();
@@ -278,7 +282,7 @@ impl Session {
         taken: Taken,
         to_client: &[u8],
         to_upstream: &[u8],
-    ) -> Result<(), Step> {
+    ) -> Result<(), SessionStep> {
         let lost = match &mut self.attached {
             Some(attached) if !to_upstream.is_empty() => attached.send(cx, to_upstream).err(),
             Some(_) | None => None,
@@ -288,7 +292,7 @@ impl Session {
         // would never be answered. The loss is noticed again at the next use of the connection.
         match (taken.step, lost) {
             (Some(step), _) => Err(step),
-            (None, Some(error)) => Err(Step::UpstreamLost(error.to_string())),
+            (None, Some(error)) => Err(SessionStep::UpstreamLost(error.to_string())),
             (None, None) => Ok(()),
         }
     }
@@ -309,30 +313,30 @@ impl Session {
         attached.poll_flush(cx).map_err(|error| error.to_string())
     }
 
-    pub(super) async fn obey(&mut self, command: Command) -> super::Flow {
-        use super::Flow;
+    pub(super) async fn obey(&mut self, command: Command) -> super::Next {
+        use super::Next;
         match command {
             // The cookie of a paged search is unknown on any other connection. 389 DS would take the next page for the
             // last one, and a sync job would delete the entries that it has not got.
             Command::Detach if self.phase() == Phase::Continuing && self.paging.is_open() => {
-                Flow::Disconnect(Closing::PagePause.into())
+                Next::Disconnect(Closing::PagePause.into())
             }
             Command::Detach => {
                 if matches!(self.phase(), Phase::IdleAttached | Phase::Continuing) {
                     self.detach_or_share();
                 }
-                Flow::Continue
+                Next::Continue
             }
             Command::FollowServer => self.follow_server().await,
-            Command::CloseIdle => Flow::End(Closing::Idle.into()),
-            Command::CloseExchange => Flow::Disconnect(Closing::SaslStep.into()),
-            Command::CloseAged => Flow::Disconnect(Closing::Age.into()),
-            Command::Drain if matches!(self.phase(), Phase::Working | Phase::Stalled) => Flow::Continue,
-            Command::Drain | Command::Close => Flow::Disconnect(End::Drain),
-            Command::CloseUnfinished => Flow::Disconnect(Closing::MessageTime.into()),
+            Command::CloseIdle => Next::End(Closing::Idle.into()),
+            Command::CloseExchange => Next::Disconnect(Closing::SaslStep.into()),
+            Command::CloseAged => Next::Disconnect(Closing::Age.into()),
+            Command::Drain if matches!(self.phase(), Phase::Working | Phase::Stalled) => Next::Continue,
+            Command::Drain | Command::Close => Next::Disconnect(End::Drain),
+            Command::CloseUnfinished => Next::Disconnect(Closing::MessageTime.into()),
             Command::ExpireExtended => {
                 self.expire_extended();
-                Flow::Continue
+                Next::Continue
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Processes the client's requests: answers them, forwards them, or leaves them to a [`Step`].
+//! Processes the client's requests: answers them, forwards them, or leaves them to a [`SessionStep`].
 
 use bindproxy_core::stats::Failed;
 use bindproxy_core::time::ProcessTick;
@@ -7,7 +7,7 @@ use super::bind::{BindPlan, BindReport};
 use super::sharing::Class;
 use super::state::{Login, Outstanding};
 use super::write_effects::OnSuccess;
-use super::{Session, Step};
+use super::{Session, SessionStep};
 use crate::access_log::record::Ending;
 use crate::clock::Precise;
 use crate::codec::bind::Bind;
@@ -26,7 +26,7 @@ pub(super) struct Taken {
     /// Number of bytes that are processed.
     pub(super) bytes: usize,
     /// Set if processing stopped because something must be done first, or because the session ends.
-    pub(super) step: Option<Step>,
+    pub(super) step: Option<SessionStep>,
     /// True if there was a bind, so the buffer holds a password.
     pub(super) saw_bind: bool,
 }
@@ -43,9 +43,9 @@ pub(super) enum Handled {
     /// The request stays in the buffer until the directory has answered the earlier ones.
     Waits,
     /// The request stays in the buffer, because this step must handle it or prepare for it.
-    Needs(Step),
+    Needs(SessionStep),
     /// The request is taken out of the buffer, and this step comes before the next one.
-    Ends(Step),
+    Ends(SessionStep),
 }
 
 /// Size limit of a request from a client that is not logged in. It is that of slapd; Samba's is 250 KiB.
@@ -82,12 +82,12 @@ impl Session {
                 Ok(Some(peek)) if rest.len() < peek.total => break,
                 Ok(Some(peek)) => peek,
                 Err(FrameError::NotASequence { .. }) if self.login == Login::OpaqueMaybeWrapped => {
-                    return Taken { bytes: at, step: Some(Step::Tunnel), saw_bind };
+                    return Taken { bytes: at, step: Some(SessionStep::Tunnel), saw_bind };
                 }
                 Err(FrameError::TooLong { total, limit: _ }) => {
                     let closing =
                         if total <= configured { Closing::MessageBytesBeforeBind } else { Closing::MessageBytes };
-                    let step = Step::Malformed(closing.into());
+                    let step = SessionStep::Malformed(closing.into());
                     return Taken { bytes: at, step: Some(step), saw_bind };
                 }
                 Err(error) => return Taken { bytes: at, step: Some(malformed(rest, error.to_string())), saw_bind },
@@ -132,7 +132,7 @@ impl Session {
             op::BIND_REQUEST => self.take_bind(request, peek, Moment { began, now }, to_client),
             op::UNBIND_REQUEST | op::UNBIND_REQUEST_CONSTRUCTED => {
                 self.worker.shared.metrics.request(Operation::Unbind, RequestResult::Success);
-                Handled::Ends(Step::Closed(End::Client))
+                Handled::Ends(SessionStep::Closed(End::Client))
             }
             op::ABANDON_REQUEST => {
                 self.worker.shared.metrics.request(Operation::Abandon, RequestResult::Success);
@@ -195,7 +195,7 @@ impl Session {
     ) -> Handled {
         if self.is_answering() {
             // The operations finish or are abandoned before the bind is processed (RFC 4511 section 4.2.1).
-            return Handled::Needs(Step::FinishOutstanding);
+            return Handled::Needs(SessionStep::FinishOutstanding);
         }
         // An application keeps its connections for days, and a reload may have named it meanwhile.
         let application = self.worker.with_settings(|it| it.applications.of_listener(self.listener.position?));
@@ -223,7 +223,9 @@ impl Session {
                 self.worker.shared.metrics.request_cached(began.elapsed());
                 Handled::Done
             }
-            (plan, parsed) => Handled::Ends(Step::Bind(Bind::new(request, peek.message_id, parsed.as_ref()), plan)),
+            (plan, parsed) => {
+                Handled::Ends(SessionStep::Bind(Bind::new(request, peek.message_id, parsed.as_ref()), plan))
+            }
         }
     }
 
@@ -246,7 +248,7 @@ impl Session {
             return self.forward_tainting(request, peek, OnSuccess::Nothing, now, to_upstream);
         };
         match name {
-            oid::START_TLS => Handled::Ends(Step::StartTls { message_id: peek.message_id }),
+            oid::START_TLS => Handled::Ends(SessionStep::StartTls { message_id: peek.message_id }),
             oid::PASSWORD_MODIFY => {
                 let user = extended::password_modify_user(value).map(Box::from);
                 let user = user.or_else(|| match &self.login {
@@ -328,7 +330,11 @@ impl Session {
         if self.should_return_connection_for_probe(now) || !self.is_attached_for(request, peek, class) {
             // The session cannot leave a shared connection while the directory answers on it.
             self.awaits_answers = self.attached.is_some() && self.is_answering();
-            return if self.awaits_answers { Handled::Waits } else { Handled::Needs(Step::Attach(*peek, class)) };
+            return if self.awaits_answers {
+                Handled::Waits
+            } else {
+                Handled::Needs(SessionStep::Attach(*peek, class))
+            };
         }
         if self.refuse_as_own_identity(request, peek) {
             return Handled::Done;
@@ -383,9 +389,9 @@ impl Session {
 
 /// Returns the step that ends a session for invalid input. It recognises two common mistakes by their first bytes: a
 /// PROXY header that the listener does not expect, and LDAPS to a port without TLS.
-fn malformed(bytes: &[u8], detail: String) -> Step {
+fn malformed(bytes: &[u8], detail: String) -> SessionStep {
     const TLS_HANDSHAKE: &[u8] = &[0x16, 0x03];
-    Step::Malformed(match proxy_protocol::version_of(bytes) {
+    SessionStep::Malformed(match proxy_protocol::version_of(bytes) {
         Some(mode) => End::Explained(Closing::UnexpectedProxyHeader, format!("it is of mode {mode:?}")),
         None if bytes.starts_with(TLS_HANDSHAKE) => Closing::TlsAtClearPort.into(),
         None => End::Explained(Closing::Malformed, detail),

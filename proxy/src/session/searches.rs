@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use super::requests::Handled;
 use super::state::{Login, Watched};
 use super::write_effects::OnSuccess;
-use super::{Flow, Session, Step};
+use super::{Next, Session, SessionStep};
 use crate::access_log::record::Ending;
 use crate::codec::frame::Peek;
 use crate::codec::{op, result};
@@ -74,7 +74,7 @@ impl Session {
                 }
                 return Handled::Done;
             }
-            Lookup::Wait(ended) => return Handled::Needs(Step::AwaitIdenticalSearch(ended)),
+            Lookup::Wait(ended) => return Handled::Needs(SessionStep::AwaitIdenticalSearch(ended)),
             Lookup::Miss(fetch) => (SearchLookup::Miss, Some(fetch)),
             Lookup::Bypass => (SearchLookup::Bypass, None),
         };
@@ -132,7 +132,7 @@ impl Session {
 
     /// Waits until an identical search has ended. This session's own answers keep passing meanwhile, because other
     /// sessions may be waiting for those.
-    pub(super) async fn await_identical_search(&mut self, mut ended: oneshot::Receiver<()>) -> Flow {
+    pub(super) async fn await_identical_search(&mut self, mut ended: oneshot::Receiver<()>) -> Next {
         let worker = self.worker.clone();
         let now = worker.now();
         let until = *self.searches.waits_until.get_or_insert(now.after(COALESCE_TIMEOUT));
@@ -152,10 +152,10 @@ impl Session {
             Ok(Ok(Ok(()))) | Err(_) => self.searches.waits_until = Some(now),
             // The client whose search we waited for has left. One of the waiting sessions now sends the search for all.
             Ok(Ok(Err(_))) => {}
-            Ok(Err(Step::UpstreamLost(detail))) => return self.lose_upstream(&detail),
-            Ok(Err(_)) => return Flow::End(End::Client),
+            Ok(Err(SessionStep::UpstreamLost(detail))) => return self.lose_upstream(&detail),
+            Ok(Err(_)) => return Next::End(End::Client),
         }
-        Flow::Continue
+        Next::Continue
     }
 
     /// Follows the request that was just forwarded, if it may change the directory.

@@ -1,13 +1,13 @@
 //! StartTLS from a client (RFC 4511 section 4.14). It is refused while operations are outstanding or TLS is active.
 
-use super::{Flow, Session};
+use super::{Next, Session};
 use crate::codec::{build, code, oid};
 use crate::config::ListenerTls;
 use crate::net::stream::Transport;
 use crate::refusal::{Closing, End, ErrorAnswer, Refusal};
 
 impl Session {
-    pub(super) async fn start_tls(&mut self, message_id: u32) -> Flow {
+    pub(super) async fn start_tls(&mut self, message_id: u32) -> Next {
         let has_certificate = self.worker.with_settings(|settings| settings.server_tls.is_some());
         let offered = self.listener.tls == ListenerTls::StartTLS;
         let refusal = if self.client.transport.is_tls() {
@@ -23,12 +23,12 @@ impl Session {
             self.answer_between_messages(
                 &ErrorAnswer::from(refusal).to_start_tls(message_id, self.client_for_refusal()),
             );
-            return Flow::Continue;
+            return Next::Continue;
         }
         if !self.client.unread.is_empty() {
             // Clear text after the request would be treated as if it had arrived encrypted (the STARTTLS injection of
             // CVE-2011-0411 and similar ones).
-            return Flow::Disconnect(Closing::PipelinedAfterStartTls.into());
+            return Next::Disconnect(Closing::PipelinedAfterStartTls.into());
         }
         // slapd and 389 DS end a login when TLS starts, and Samba keeps it. RFC 4513 section 3.2 allows both.
         if !self.attached.as_ref().is_some_and(|attached| attached.target().state.may_be_active_directory()) {
@@ -36,7 +36,7 @@ impl Session {
         }
         let answer = build::extended_response(message_id, code::SUCCESS, "", Some(oid::START_TLS));
         self.client.queue().extend_from_slice(&answer);
-        self.handshake().await.map_or_else(Flow::End, |()| Flow::Continue)
+        self.handshake().await.map_or_else(Next::End, |()| Next::Continue)
     }
 
     async fn handshake(&mut self) -> Result<(), End> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
-use super::{Flow, Session};
+use super::{Next, Session};
 use crate::net::stream::Liveness;
 use crate::net::tunnel::{Broken, Tunnel};
 use crate::refusal::{Closing, End};
@@ -22,7 +22,7 @@ const LOST: End = End::Closed(Closing::LoginLost);
 
 impl Session {
     /// Transfers bytes in both directions until one side finishes or a command ends the session.
-    pub(super) async fn tunnel(&mut self) -> Flow {
+    pub(super) async fn tunnel(&mut self) -> Next {
         let from_directory =
             self.attached.as_mut().and_then(Attachment::own).map(ExclusiveConnection::take_held).unwrap_or_default();
         let mut tunnel = Tunnel::beginning_with(std::mem::take(&mut self.client.unread), from_directory);
@@ -31,18 +31,18 @@ impl Session {
         loop {
             let command = match poll_fn(|cx| self.poll_tunnel(cx, &mut tunnel, &mut announced)).await {
                 Ok(command) => command,
-                Err(end) => return Flow::End(end),
+                Err(end) => return Next::End(end),
             };
             let quiet = self.handle.quiet_for(self.worker.now()) >= IDLE_AFTER_SILENCE;
             // No notice of disconnection is ever sent, because it would have to be wrapped in the security layer.
             match command {
-                Command::CloseIdle => return Flow::End(Closing::Idle.into()),
-                Command::CloseAged if quiet => return Flow::End(Closing::Age.into()),
-                Command::Drain if quiet => return Flow::End(End::Drain),
-                Command::Close => return Flow::End(End::Drain),
+                Command::CloseIdle => return Next::End(Closing::Idle.into()),
+                Command::CloseAged if quiet => return Next::End(Closing::Age.into()),
+                Command::Drain if quiet => return Next::End(End::Drain),
+                Command::Close => return Next::End(End::Drain),
                 Command::FollowServer => match self.advice() {
-                    Advice::CutOff => return Flow::End(Closing::ServerOutOfUse.into()),
-                    Advice::Leave if quiet => return Flow::End(Closing::ServerOutOfUse.into()),
+                    Advice::CutOff => return Next::End(Closing::ServerOutOfUse.into()),
+                    Advice::Leave if quiet => return Next::End(Closing::ServerOutOfUse.into()),
                     Advice::Leave | Advice::Stay => {}
                 },
                 Command::CloseAged | Command::Drain => {}

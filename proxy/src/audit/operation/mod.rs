@@ -15,7 +15,7 @@ use bindproxy_core::account::people::login_of;
 use self::json::Object;
 use super::event::Reporter;
 use super::lines::Lines;
-use crate::access_log::record::{Ending, Identity, Record, Request, Scope, WriteKind};
+use crate::access_log::record::{AccessRecord, Ending, Identity, Request, Scope, WriteKind};
 use crate::codec::code;
 use crate::config::AuditFormat;
 
@@ -34,7 +34,7 @@ pub(super) struct Formatter<'a> {
 
 /// A record, as both schemas show it.
 struct Shown<'a> {
-    record: &'a Record,
+    record: &'a AccessRecord,
     reporter: Reporter<'a>,
     address: Option<&'a str>,
     source_name: Option<&'a str>,
@@ -51,7 +51,7 @@ impl<'a> Formatter<'a> {
         Self { format, reporter, places: HashMap::new(), timestamps: ecs::Timestamps::default() }
     }
 
-    pub(super) fn write(&mut self, record: &Record, lines: &mut Lines) {
+    pub(super) fn write(&mut self, record: &AccessRecord, lines: &mut Lines) {
         let Self { format, reporter, places, timestamps } = self;
         let place = record.connection.address.map(|ip| &*places.entry(ip).or_insert_with(|| reporter.place(ip.into())));
         let (address, source_name) =
@@ -119,8 +119,17 @@ impl<'a> Shown<'a> {
 
     /// Writes the fields that neither schema knows.
     fn write_details(&self, details: &mut Object<'_>) {
-        let Record { connection, message_id, identity, request, upstream, ending, entries, ended: _, duration: _ } =
-            self.record;
+        let AccessRecord {
+            connection,
+            message_id,
+            identity,
+            request,
+            upstream,
+            ending,
+            entries,
+            ended: _,
+            duration: _,
+        } = self.record;
         let (authentication, mechanism) = match identity {
             Identity::Anonymous => ("anonymous", None),
             Identity::Named(_) => ("simple", None),

@@ -14,11 +14,11 @@ use crate::{audit, config};
 
 const ALICE: &str = "uid=alice,dc=corp";
 
-fn record(request: Request, identity: Identity, ending: Ending) -> Record {
+fn record(request: Request, identity: Identity, ending: Ending) -> AccessRecord {
     let address = Some([10, 20, 4, 17].into()).filter(|_| identity != Identity::Unknown);
     let (port, has_tls) = (address.map(|_| 40_000), address.map(|_| true));
     let connection = Connection { id: "7".into(), address, port, listener: "ldap".into(), has_tls };
-    Record {
+    AccessRecord {
         connection: Arc::new(connection),
         message_id: 2,
         identity,
@@ -44,7 +44,7 @@ fn requests(entry: Option<&str>) -> Vec<Request> {
     others.into_iter().chain([Add, Modify, Delete, PasswordChange, PasswordReset].map(write)).collect()
 }
 
-fn every_record() -> Vec<Record> {
+fn every_record() -> Vec<AccessRecord> {
     let sasl = Identity::Sasl { mechanism: "GSSAPI".into() };
     let mut records = Vec::new();
     for identity in [Identity::Named(ALICE.into()), Identity::Anonymous, sasl, Identity::Unknown] {
@@ -56,7 +56,7 @@ fn every_record() -> Vec<Record> {
     records
 }
 
-fn events(format: AuditFormat, records: &[Record]) -> Vec<Value> {
+fn events(format: AuditFormat, records: &[AccessRecord]) -> Vec<Value> {
     let sources = [config::Source { cidr: "10.20.4.0/24".to_owned(), name: "Mail server".to_owned(), hint: None }];
     let mut formatter = Formatter::new(format, Reporter { node: "corp-1", cluster: Some("corp"), sources: &sources });
     let mut lines = Lines::default();

@@ -31,7 +31,7 @@ use crate::upstream::select::affinity::NameHash;
 const FREE_LOCK_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// A bind on its way through the flow, with all that it holds meanwhile.
-pub(super) struct Decision<'e, 'a> {
+pub(super) struct FlowDriver<'e, 'a> {
     exchange: &'e mut BindExchange<'a>,
     attempt: Attempt,
     lock: Option<AccountGuard>,
@@ -45,7 +45,7 @@ pub(super) struct Decision<'e, 'a> {
     doubtful: Option<DoubtfulFailure>,
 }
 
-impl<'e, 'a> Decision<'e, 'a> {
+impl<'e, 'a> FlowDriver<'e, 'a> {
     pub(super) fn new(exchange: &'e mut BindExchange<'a>, attempt: Attempt) -> Self {
         Self {
             exchange,

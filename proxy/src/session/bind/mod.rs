@@ -19,7 +19,7 @@ use bindproxy_core::stats::Failed;
 use bindproxy_core::store::Verdict;
 use rand::RngExt;
 
-use self::decide::Decision;
+use self::decide::FlowDriver;
 use self::forward::Answer;
 pub use self::plan::BindPlan;
 pub(super) use self::report::BindReport;
@@ -55,7 +55,7 @@ impl<'a> BindExchange<'a> {
                 self.answer_locally(&verdict, BindDecision::CacheRejected, Failed::Here(password)).await;
             }
             BindPlan::Stopped(verdict) => Box::pin(self.answer_stopped(&verdict)).await,
-            BindPlan::Decide(attempt, step) => Decision::new(self, attempt).run(*step).await,
+            BindPlan::Decide(attempt, step) => FlowDriver::new(self, attempt).run(*step).await,
             BindPlan::Forward => match Box::pin(self.ask_directory()).await {
                 Ok(answer) => Box::pin(self.pass_answer(answer)).await,
                 Err(error) => self.answer_unavailable(error),

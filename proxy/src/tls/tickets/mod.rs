@@ -17,7 +17,7 @@ use rustls::server::ProducesTickets;
 
 use self::keys::RandomKeys;
 pub(super) use self::keys::TicketKeys;
-use self::session::Session;
+use self::session::TlsSession;
 use crate::clock::Clock;
 
 pub(super) struct Tickets {
@@ -35,7 +35,7 @@ impl Tickets {
         let shared = self.shared.as_ref().and_then(|keys| keys.open(ticket, now));
         let plain = shared.or_else(|| self.own.lock().at(now, random).open(ticket, now))?;
         // Each resumption brings a new ticket and verifies nothing, so a certificate would otherwise never expire.
-        Session::read(&plain)?.is_valid_at(now).then_some(plain)
+        TlsSession::read(&plain)?.is_valid_at(now).then_some(plain)
     }
 }
 
@@ -51,7 +51,7 @@ impl ProducesTickets for Tickets {
     fn encrypt(&self, plain: &[u8]) -> Option<Vec<u8>> {
         let now = self.clock.since_1970();
         match &self.shared {
-            Some(keys) if Session::read(plain)?.is_tls_1_3() => keys.seal(plain, now, rand::rng().random()),
+            Some(keys) if TlsSession::read(plain)?.is_tls_1_3() => keys.seal(plain, now, rand::rng().random()),
             Some(_) | None => self.own.lock().at(now, random).seal(plain, now, rand::rng().random()),
         }
     }

@@ -10,12 +10,12 @@ use rustls::pki_types::CertificateDer;
 
 use crate::tls::validity::validity;
 
-pub(super) struct Session<'a> {
+pub(super) struct TlsSession<'a> {
     version: ProtocolVersion,
     client_certificates: Vec<CertificateDer<'a>>,
 }
 
-impl<'a> Session<'a> {
+impl<'a> TlsSession<'a> {
     pub(super) fn read(mut plain: &'a [u8]) -> Option<Self> {
         let rest = &mut plain;
         let _server_name = optional(rest, 1)?;

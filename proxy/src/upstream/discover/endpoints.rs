@@ -6,9 +6,9 @@ use parking_lot::Mutex;
 use rustls::ClientConfig;
 use thiserror::Error;
 
-use super::listing::{Listing, Server};
+use super::listing::{ListedServer, Listing};
 use super::rank::{self, Rank};
-use super::source::Source;
+use super::source::DnsSource;
 use crate::config::{Loaded, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode};
 use crate::metrics::{Metrics, UpstreamMetrics};
 use crate::upstream::select::Candidate;
@@ -44,7 +44,7 @@ impl Endpoints {
         metrics: &Metrics,
         previous: Option<&Self>,
     ) -> Result<Self, TargetError> {
-        let listing = Source::of(upstream).map(|source| {
+        let listing = DnsSource::of(upstream).map(|source| {
             let known = previous.and_then(Self::listing).filter(|listing| listing.source == source);
             known.unwrap_or_else(|| Listing::new(source))
         });
@@ -78,7 +78,7 @@ impl Endpoints {
     fn filled(mut self, policy: &UpstreamPolicy, previous: Option<&Self>) -> Result<Self, TargetError> {
         let Upstream { name, host, socket, .. } = &self.configured;
         if let Some(listing) = self.listing() {
-            for Server { host, place, addresses, port, rank } in listing.servers {
+            for ListedServer { host, place, addresses, port, rank } in listing.servers {
                 let name = format!("{name}/{place}");
                 let target =
                     self.target(&name, TargetAddress::Listed { place, addresses, port }, &host, policy, previous)?;

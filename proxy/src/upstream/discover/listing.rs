@@ -6,7 +6,7 @@ use std::time::Duration;
 use bindproxy_core::time::ProcessTick;
 
 use super::rank::Rank;
-use super::source::{MAX_ENDPOINTS, Source};
+use super::source::{DnsSource, MAX_ENDPOINTS};
 use crate::net::records::{Records, Service};
 
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(5);
@@ -20,7 +20,7 @@ const MAX_ADDRESSES: usize = 8;
 const MAX_PROBLEMS: usize = 8;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Server {
+pub struct ListedServer {
     /// The target of the SRV record, or the name that has the address. The certificate must carry it.
     pub host: String,
     /// Identifies the server among the others: host or address, and port.
@@ -45,8 +45,8 @@ pub enum Answer {
 
 #[derive(Clone, Debug)]
 pub struct Listing {
-    pub source: Source,
-    pub servers: Vec<Server>,
+    pub source: DnsSource,
+    pub servers: Vec<ListedServer>,
     /// The number of servers beyond [`MAX_ENDPOINTS`].
     pub left_out: usize,
     /// What was wrong with the last answer.
@@ -58,7 +58,7 @@ pub struct Listing {
 
 impl Listing {
     #[must_use]
-    pub fn new(source: Source) -> Self {
+    pub fn new(source: DnsSource) -> Self {
         Self { source, servers: Vec::new(), left_out: 0, problems: Vec::new(), due: None, empty_since: None }
     }
 
@@ -106,7 +106,7 @@ struct Reading<'a> {
 
 impl Reading<'_> {
     /// Returns the servers to use, and the number of those beyond the limit.
-    fn servers(&mut self, answer: Answer) -> (Vec<Server>, usize) {
+    fn servers(&mut self, answer: Answer) -> (Vec<ListedServer>, usize) {
         match answer {
             Answer::Services { targets, refusals, left_out } => {
                 self.problems.extend(refusals);
@@ -116,7 +116,7 @@ impl Reading<'_> {
             Answer::Addresses { addresses, port } => {
                 let host = self.before.source.name();
                 let addresses = self.addresses(host, addresses);
-                let servers = addresses.iter().take(MAX_ENDPOINTS).map(|&address| Server {
+                let servers = addresses.iter().take(MAX_ENDPOINTS).map(|&address| ListedServer {
                     host: host.to_owned(),
                     place: SocketAddr::new(address, port).to_string(),
                     addresses: vec![address],
@@ -128,14 +128,18 @@ impl Reading<'_> {
         }
     }
 
-    fn target(&mut self, Service { host, port, priority, weight }: Service, addresses: Addresses) -> Option<Server> {
+    fn target(
+        &mut self,
+        Service { host, port, priority, weight }: Service,
+        addresses: Addresses,
+    ) -> Option<ListedServer> {
         if addresses.v4 == Records::Empty && addresses.v6 == Records::Empty {
             self.problems.push(format!("the SRV target {host} has no address; add one, or remove the record"));
         }
         let mut addresses = self.addresses(&host, addresses);
         addresses.truncate(MAX_ADDRESSES);
         let (place, rank) = (format!("{host}:{port}"), Rank { priority, weight });
-        (!addresses.is_empty()).then_some(Server { host, place, addresses, port, rank })
+        (!addresses.is_empty()).then_some(ListedServer { host, place, addresses, port, rank })
     }
 
     /// Returns the addresses of `host` in a fixed order. A family whose lookup failed keeps those that it had.
@@ -170,7 +174,7 @@ mod tests {
     use super::*;
 
     fn unasked() -> Listing {
-        Listing::new(Source::Addresses { name: "ldap.example".to_owned(), port: 389 })
+        Listing::new(DnsSource::Addresses { name: "ldap.example".to_owned(), port: 389 })
     }
 
     fn found(last: impl IntoIterator<Item = u8>, ttl: u64) -> Records<IpAddr> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::listing::{Addresses, Answer, LONGEST_INTERVAL};
-use super::source::{Choice, Source};
+use super::source::{Choice, DnsSource};
 use crate::net::records::{Records, Service};
 use crate::net::resolve::Resolver;
 
@@ -12,14 +12,14 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Each question needs a file descriptor.
 const MAX_CONCURRENT_LOOKUPS: usize = 16;
 
-pub async fn ask(source: &Source) -> Answer {
+pub async fn ask(source: &DnsSource) -> Answer {
     // A new resolver has an empty cache, so no answer is older than its TTL says.
     let resolver = Arc::new(Resolver::with_max_ttl(LONGEST_INTERVAL));
     match source {
-        Source::Addresses { name, port } => {
+        DnsSource::Addresses { name, port } => {
             Answer::Addresses { addresses: addresses(resolver, name.clone()).await, port: *port }
         }
-        Source::Services { name, filter } => {
+        DnsSource::Services { name, filter } => {
             let nothing = |targets| Answer::Services { targets, refusals: Vec::new(), left_out: 0 };
             match resolver.service_records(name, QUERY_TIMEOUT).await {
                 Records::Found { records, ttl } => {

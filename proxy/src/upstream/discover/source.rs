@@ -14,7 +14,7 @@ pub const MAX_ENDPOINTS: usize = 64;
 
 /// Everything in the configuration that decides which servers are found.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum DnsSource {
     Services { name: String, filter: Filter },
     Addresses { name: String, port: u16 },
 }
@@ -38,7 +38,7 @@ pub struct Choice {
     pub left_out: usize,
 }
 
-impl Source {
+impl DnsSource {
     /// Returns `None` for an upstream without `discover`.
     #[must_use]
     pub fn of(upstream: &Upstream) -> Option<Self> {

@@ -28,10 +28,10 @@ use crate::upstream::targets::Tier;
 const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(100);
 
 /// A server, with its tier in the order.
-type Server = (Arc<Target>, Tier);
+type RankedTarget = (Arc<Target>, Tier);
 
 struct Attempt<'s, F> {
-    server: &'s Server,
+    server: &'s RankedTarget,
     checkout: Pin<Box<F>>,
     /// True once its head start is over.
     is_overdue: bool,
@@ -41,24 +41,24 @@ impl Pool {
     /// Returns a connection, or else the servers that had none to spare.
     pub(super) async fn first_to_connect<'s>(
         &self,
-        servers: &'s [Server],
+        servers: &'s [RankedTarget],
         need: Need,
         queue_timeout: Duration,
         timeouts: ConnectTimeouts,
     ) -> Result<UpstreamConnection, Vec<&'s Arc<Target>>> {
         // Do not queue at a full server while another may have room. If none has, the caller queues at the first.
         let queue_timeout = if servers.len() > 1 { SLOT_RETURN_WAIT } else { queue_timeout };
-        let attempt = |server: &'s Server| {
+        let attempt = |server: &'s RankedTarget| {
             let checkout = Box::pin(self.checkout_with_slot(&server.0, need, queue_timeout, timeouts));
             Attempt { server, checkout, is_overdue: false }
         };
         let mut waiting = servers.iter().peekable();
         let (mut running, mut full) = (Vec::new(), Vec::new());
-        let mut skipped: Option<&Server> = None;
+        let mut skipped: Option<&RankedTarget> = None;
         loop {
             let standby_wait = self.standby_wait(&running, waiting.peek().copied(), timeouts);
             if standby_wait.is_none() && running.iter().all(|attempt| attempt.is_overdue) {
-                let is_next = |(_, tier): &&Server| {
+                let is_next = |(_, tier): &&RankedTarget| {
                     may_begin(*tier, need, running.iter().map(|attempt| attempt.server), &full)
                         && timeouts.left(self.now()) >= MIN_ATTEMPT_TIME
                 };
@@ -102,7 +102,7 @@ impl Pool {
     fn standby_wait<F>(
         &self,
         running: &[Attempt<'_, F>],
-        next: Option<&Server>,
+        next: Option<&RankedTarget>,
         timeouts: ConnectTimeouts,
     ) -> Option<Duration> {
         let (targets, (next, _)) = (self.targets.borrow(), next?);
@@ -147,7 +147,12 @@ impl Pool {
 }
 
 /// Returns whether a server of this tier is tried, now that the `overdue` ones have had their head start.
-fn may_begin<'s>(tier: Tier, need: Need, mut overdue: impl Iterator<Item = &'s Server>, full: &[&Server]) -> bool {
+fn may_begin<'s>(
+    tier: Tier,
+    need: Need,
+    mut overdue: impl Iterator<Item = &'s RankedTarget>,
+    full: &[&RankedTarget],
+) -> bool {
     // A full server works, so queueing there is better than trying one that is down or sick. With `Affinity` a bind
     // does not even go on to a healthy one, which would count the account's failures separately.
     let waits_for_full_one = full.iter().any(|(_, other)| need.name().is_some() || *other < tier);
@@ -158,7 +163,7 @@ fn may_begin<'s>(tier: Tier, need: Need, mut overdue: impl Iterator<Item = &'s S
 }
 
 /// Waits for one of the attempts to end, and removes it. If several have ended, the best server's comes first.
-async fn next_result<'s, F: Future>(running: &mut Vec<Attempt<'s, F>>) -> (&'s Server, F::Output) {
+async fn next_result<'s, F: Future>(running: &mut Vec<Attempt<'s, F>>) -> (&'s RankedTarget, F::Output) {
     poll_fn(|cx| {
         let ended =
             running.iter_mut().enumerate().find_map(|(place, attempt)| match attempt.checkout.as_mut().poll(cx) {

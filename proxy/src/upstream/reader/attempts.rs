@@ -38,7 +38,7 @@ pub(super) enum Group {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Permit {
+pub(super) enum LoginPermission {
     /// Log in at once, because waiting for the lease takes too long.
     WithoutLease,
     /// Log in with the lease, when no other session and no other member does so in this group.
@@ -72,20 +72,20 @@ pub(super) struct Attempts {
 }
 
 impl Attempts {
-    pub(super) fn permit(&mut self, server: &str, group: Group, now: ProcessTick) -> Permit {
+    pub(super) fn permission(&mut self, server: &str, group: Group, now: ProcessTick) -> LoginPermission {
         self.end_forgotten(group, now);
         if let Some(refusal) = self.last.values().find_map(|(answer, _)| answer.counted_in(group)) {
-            return Permit::Refused(refusal);
+            return LoginPermission::Refused(refusal);
         }
         let is_recent = |at| now.since(at) < LEASE_BYPASS_WINDOW;
         match self.last.get(server) {
             Some(&(Answer::Accepted, at)) if is_recent(at) && self.slow_lease_at.is_some_and(is_recent) => {
-                Permit::WithoutLease
+                LoginPermission::WithoutLease
             }
             Some(&(Answer::Uncounted(refusal), at)) if now.since(at) < UNCOUNTED_RETRY_DELAY => {
-                Permit::Refused(refusal)
+                LoginPermission::Refused(refusal)
             }
-            Some(_) | None => Permit::WithLease,
+            Some(_) | None => LoginPermission::WithLease,
         }
     }
 
@@ -212,17 +212,17 @@ mod tests {
     fn logins_need_the_lease_unless_it_is_slow_and_the_server_has_just_accepted_the_password() {
         let mut attempts = Attempts::default();
         attempts.accepted(&"a".into(), ProcessTick(0));
-        assert_eq!(attempts.permit("a", Preferred, ProcessTick(1)), Permit::WithLease);
+        assert_eq!(attempts.permission("a", Preferred, ProcessTick(1)), LoginPermission::WithLease);
         attempts.note_slow_lease(ProcessTick(500));
         assert_eq!(
-            [999, 1_000].map(|at| attempts.permit("a", Preferred, ProcessTick(at))),
-            [Permit::WithoutLease, Permit::WithLease]
+            [999, 1_000].map(|at| attempts.permission("a", Preferred, ProcessTick(at))),
+            [LoginPermission::WithoutLease, LoginPermission::WithLease]
         );
-        assert_eq!(attempts.permit("b", Others, ProcessTick(501)), Permit::WithLease);
+        assert_eq!(attempts.permission("b", Others, ProcessTick(501)), LoginPermission::WithLease);
         attempts.accepted(&"a".into(), ProcessTick(1_400));
         assert_eq!(
-            [1_499, 1_500].map(|at| attempts.permit("a", Preferred, ProcessTick(at))),
-            [Permit::WithoutLease, Permit::WithLease]
+            [1_499, 1_500].map(|at| attempts.permission("a", Preferred, ProcessTick(at))),
+            [LoginPermission::WithoutLease, LoginPermission::WithLease]
         );
     }
 
@@ -234,7 +234,7 @@ mod tests {
             (0..10_000).step_by(every_ms).map(ProcessTick).find(|now| {
                 attempts.accepted(&"a".into(), *now);
                 attempts.note_bypass(Duration::from_millis(40), *now);
-                attempts.permit("a", Preferred, *now) == Permit::WithLease
+                attempts.permission("a", Preferred, *now) == LoginPermission::WithLease
             })
         };
         assert_eq!([4, 20, 40, 100].map(free_until), [None, None, Some(ProcessTick(1_000)), Some(ProcessTick(1_000))]);
@@ -244,9 +244,9 @@ mod tests {
     fn an_uncounted_refusal_holds_for_its_server_and_ends() {
         let mut attempts = Attempts::default();
         attempts.refused(&"b".into(), wrong(), None, ProcessTick(0));
-        assert_eq!(attempts.permit("c", Others, ProcessTick(1)), Permit::WithLease);
-        let permits = [4_999, 5_000].map(|at| attempts.permit("b", Others, ProcessTick(at)));
-        assert_eq!(permits, [Permit::Refused(wrong()), Permit::WithLease]);
+        assert_eq!(attempts.permission("c", Others, ProcessTick(1)), LoginPermission::WithLease);
+        let permissions = [4_999, 5_000].map(|at| attempts.permission("b", Others, ProcessTick(at)));
+        assert_eq!(permissions, [LoginPermission::Refused(wrong()), LoginPermission::WithLease]);
         assert_eq!(attempts.accepted(&"b".into(), ProcessTick(5_001)), Some(wrong()));
     }
 
@@ -254,12 +254,12 @@ mod tests {
     fn a_server_that_may_be_empty_is_asked_again_only_while_the_password_is_right_elsewhere() {
         let mut attempts = Attempts::default();
         attempts.refused(&"b".into(), wrong(), Some(Others), ProcessTick(0));
-        let permits = [59_999, 60_000].map(|at| {
+        let permissions = [59_999, 60_000].map(|at| {
             attempts.accepted(&"a".into(), ProcessTick(at));
             assert_eq!(["a", "b", "c"].map(|server| attempts.may_lack_account(server)), [false, true, false]);
-            attempts.permit("b", Others, ProcessTick(900_000))
+            attempts.permission("b", Others, ProcessTick(900_000))
         });
-        assert_eq!(permits, [Permit::Refused(wrong()), Permit::WithLease]);
+        assert_eq!(permissions, [LoginPermission::Refused(wrong()), LoginPermission::WithLease]);
     }
 
     #[test]
@@ -268,7 +268,7 @@ mod tests {
         attempts.set_forgotten_after(Some(Duration::from_secs(1)));
         for hour in 0..3 {
             for (server, group) in [("b", Others), ("a", Preferred), ("c", Others), ("d", Others)] {
-                if attempts.permit(server, group, ProcessTick(hour * 3_600_000)) == Permit::WithLease {
+                if attempts.permission(server, group, ProcessTick(hour * 3_600_000)) == LoginPermission::WithLease {
                     attempts.refused(&server.into(), wrong(), Some(group), ProcessTick(hour * 3_600_000));
                     failures.push(server);
                 }
@@ -285,13 +285,13 @@ mod tests {
         attempts.accepted(&"a".into(), ProcessTick(1));
         let first = attempts.suffix(Others);
         assert_eq!(
-            attempts.permit("b", Others, ProcessTick(900_000)),
-            Permit::Refused(wrong()),
+            attempts.permission("b", Others, ProcessTick(900_000)),
+            LoginPermission::Refused(wrong()),
             "the policy is not known"
         );
         attempts.set_forgotten_after(Some(Duration::from_secs(1_000)));
-        let permits = [999_999, 1_000_000].map(|at| attempts.permit("b", Others, ProcessTick(at)));
-        assert_eq!(permits, [Permit::Refused(wrong()), Permit::WithLease]);
+        let permissions = [999_999, 1_000_000].map(|at| attempts.permission("b", Others, ProcessTick(at)));
+        assert_eq!(permissions, [LoginPermission::Refused(wrong()), LoginPermission::WithLease]);
         assert_ne!(attempts.suffix(Others), first, "the members still remember the first attempt");
     }
 }

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use zeroize::Zeroizing;
 
-use super::attempts::{ADDRESS_SEPARATOR, Attempts, Group, MAX_LEASE_WAIT, Permit};
+use super::attempts::{ADDRESS_SEPARATOR, Attempts, Group, LoginPermission, MAX_LEASE_WAIT};
 use super::coordinator::{Refused, Report};
 use super::refusal::Refusal;
 use super::surveys::Survey;
@@ -30,7 +30,7 @@ const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
 const REFUSAL_DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The reader account with one password. A reload that changes neither keeps it.
-pub(super) struct Login {
+pub(super) struct ReaderAccount {
     id: ReaderId,
     pub(super) account: DirectoryLogin,
     pub(super) attempts: Mutex<Attempts>,
@@ -40,7 +40,7 @@ pub(super) struct Login {
     leases: [Semaphore; 2],
 }
 
-impl Login {
+impl ReaderAccount {
     pub(super) fn new(account: DirectoryLogin) -> Self {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         Self {
@@ -60,10 +60,10 @@ impl Login {
 
     /// Returns true if the login may be sent without the lease.
     fn may_bypass_lease(&self, server: &str, group: Group) -> Result<bool, ReadError> {
-        match self.attempts.lock().permit(server, group, self.clock.now()) {
-            Permit::WithoutLease => Ok(true),
-            Permit::WithLease => Ok(false),
-            Permit::Refused(refusal) => Err(ReadError::CredentialsRefused(refusal)),
+        match self.attempts.lock().permission(server, group, self.clock.now()) {
+            LoginPermission::WithoutLease => Ok(true),
+            LoginPermission::WithLease => Ok(false),
+            LoginPermission::Refused(refusal) => Err(ReadError::CredentialsRefused(refusal)),
         }
     }
 
@@ -157,7 +157,7 @@ impl Reader {
     /// if the login goes without the lease.
     async fn acquire_lease<'l>(
         &self,
-        login: &'l Login,
+        login: &'l ReaderAccount,
         server: &Arc<str>,
         group: Group,
         deadline: ProcessTick,
@@ -186,7 +186,7 @@ impl Reader {
     /// Waits until this member of the cluster may try the password.
     async fn ask_members(
         &self,
-        login: &Login,
+        login: &ReaderAccount,
         server: &Arc<str>,
         group: Group,
         deadline: ProcessTick,
@@ -209,7 +209,7 @@ impl Reader {
     async fn send_login(
         &self,
         connection: &mut UpstreamConnection,
-        login: &Login,
+        login: &ReaderAccount,
         group: Group,
         report: Option<Report>,
         deadline: ProcessTick,

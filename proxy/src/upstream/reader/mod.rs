@@ -35,7 +35,7 @@ use self::coordinator::Coordinator;
 pub use self::error::ReadError;
 use self::inquiry::Inquiry;
 pub use self::login::CheckLogin;
-use self::login::Login;
+use self::login::ReaderAccount;
 use self::surveys::Survey;
 use self::to_recheck::{AccountsToRecheck, Finding};
 use super::connection::UpstreamConnection;
@@ -58,7 +58,7 @@ const TOO_MANY_LOGINS_SHOW_FOR: Duration = Duration::from_secs(60);
 /// Reads accounts as `directory` of the configuration says. All workers share it.
 pub struct Reader {
     /// `None`: anonymous.
-    login: Option<Arc<Login>>,
+    login: Option<Arc<ReaderAccount>>,
     /// `None`: nobody else has the password.
     coordinator: OnceLock<Arc<dyn Coordinator>>,
     /// The name of the server with the best priority.
@@ -95,7 +95,7 @@ impl Reader {
         let login = loaded.material.directory_login.as_ref().map(|account| {
             let old = previous.and_then(|previous| previous.login.as_ref());
             let same = old.filter(|old| old.account == *account);
-            same.cloned().unwrap_or_else(|| Arc::new(Login::new(account.clone())))
+            same.cloned().unwrap_or_else(|| Arc::new(ReaderAccount::new(account.clone())))
         });
         Some(Arc::new(Self {
             login,
