@@ -1,7 +1,6 @@
 //! A byte stream to a client or a directory, over TCP, TLS or a unix socket.
 
 use std::io;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
@@ -48,12 +47,6 @@ impl Transport {
             Self::ClientTls(stream) => Some(stream.get_ref().0),
             Self::Unix(_) | Self::Taken => None,
         }
-    }
-
-    /// Returns the peer's address, or `None` for a unix socket or a failed one.
-    #[must_use]
-    pub fn peer_address(&self) -> Option<SocketAddr> {
-        self.tcp()?.peer_addr().ok()
     }
 
     /// Returns the addresses of a client's connection, or `None` for a unix socket or a failed one.

@@ -63,6 +63,10 @@ pub(super) fn put_renumbered(out: &mut Vec<u8>, request: &[u8], id: u32) {
 /// Gives a whole answer the client's message ID, as the directory would have written it.
 pub(super) fn restore(answer: &mut Vec<u8>, peek: &mut Peek, id: u32) {
     let rest = peek.total - peek.op_offset;
+    // The usual answer is rewritten in place. A success under the proxy's ID begins `30 0F 02 04 20 00 00 00`, and the
+    // client that sent ID 1 gets `30 0C 02 01 01`. That needs an ID and a length (3 + `rest`) below 0x80, or the client
+    // would read a negative ID or the start of a long length. Active Directory's `30 84 ...` takes the other way, so
+    // that the client gets the same bytes as on a direct connection.
     if id < 0x80 && rest < 0x7D && answer[1] < 0x80 && peek.op_offset >= 5 {
         answer[1..5].copy_from_slice(&[3 + rest as u8, element::INTEGER, 1, id as u8]);
         answer.copy_within(peek.op_offset.., 5);

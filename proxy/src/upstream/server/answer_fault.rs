@@ -100,6 +100,9 @@ fn rule(text: &str, login: &str, password: &str) -> String {
     let own: Vec<String> = login.split_whitespace().map(str::to_lowercase).collect();
     let is_general = |word: &&str| {
         let lower = word.to_lowercase();
+        // Alice logs in as `amoreau`, and the directory may name her differently: `cn=Alice Moreau,dc=corp`,
+        // `alice@corp` or `CORP\alice`. A rule with that word would put her name into the log, and match no other
+        // account. A word that is not printable ASCII may be a name too, or hold a line break that spoils the rule.
         let is_plain = word.bytes().all(|byte| (b' '..=b'~').contains(&byte) && !b"=@\\".contains(&byte));
         is_plain && !own.iter().any(|own| lower.contains(own))
     };
