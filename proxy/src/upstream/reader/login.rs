@@ -106,7 +106,7 @@ impl Reader {
 
     /// Prepares a connection for a read. If that fails, the read tries again, and reports the error.
     pub(in crate::upstream) async fn log_in_ahead(&self, connection: &mut UpstreamConnection, limit: Duration) {
-        let _ = self.begin_read(connection, limit).await;
+        let _ = self.begin_read(connection, self.budget(limit)).await;
     }
 
     pub async fn log_in_for_check(&self, connection: &mut UpstreamConnection, limit: Duration) -> CheckLogin {

@@ -82,6 +82,14 @@ pub struct Reader {
     surveying: Semaphore,
 }
 
+/// The time that one read may take, including the login and the survey that it may need first.
+#[derive(Clone, Copy)]
+struct TimeBudget {
+    /// The whole time, however much of it is spent.
+    limit: Duration,
+    deadline: ProcessTick,
+}
+
 pub(super) struct Answer {
     pub(super) code: u32,
     pub(super) entries: Vec<Entry>,
@@ -149,7 +157,7 @@ impl Reader {
         name: &[u8],
         limit: Duration,
     ) -> Result<AccountState, ReadError> {
-        let read = self.read_within(connection, name, limit).await;
+        let read = self.read_within(connection, name, self.budget(limit)).await;
         self.reads.count(match &read {
             Ok(_) => AccountRead::Ok,
             Err(ReadError::NotFound) => AccountRead::NotFound,
@@ -163,14 +171,13 @@ impl Reader {
         &self,
         connection: &mut UpstreamConnection,
         name: &[u8],
-        limit: Duration,
+        budget: TimeBudget,
     ) -> Result<AccountState, ReadError> {
-        let deadline = self.deadline(limit);
-        let (directory, controller) = self.begin_read(connection, limit).await?;
+        let (directory, controller) = self.begin_read(connection, budget).await?;
         let server = connection.target.name.clone();
         // Taken before the answer, so that a change just now never looks old.
         let (is_clock_known, now) = (self.clock_lead(&server, &directory).is_some(), self.time_of(&server, &directory));
-        let mut inquiry = Inquiry { reader: self, connection, deadline, directory: directory.clone() };
+        let mut inquiry = Inquiry { reader: self, connection, deadline: budget.deadline, directory: directory.clone() };
         let account = inquiry.find(name).await?;
         let reading = inquiry.reading(&account, now).await;
         // The attributes and policies that were learned serve until the next survey.
@@ -202,30 +209,28 @@ impl Reader {
     async fn begin_read(
         &self,
         connection: &mut UpstreamConnection,
-        limit: Duration,
+        budget: TimeBudget,
     ) -> Result<(Arc<Directory>, Option<Arc<str>>), ReadError> {
-        let deadline = self.deadline(limit);
-        let directory = self.begin(connection, limit).await?;
+        let directory = self.begin(connection, budget).await?;
         if self.soft_lockout.is_none() || !directory.kind.counts_per_server() {
             return Ok((directory, None));
         }
-        let controller = self.controller(connection, deadline).await?;
-        let directory = self.at_controller(connection, directory, &controller, deadline).await?;
+        let controller = self.controller(connection, budget.deadline).await?;
+        let directory = self.at_controller(connection, directory, &controller, budget.deadline).await?;
         Ok((directory, Some(controller)))
     }
 
     /// Logs in and returns what is known about the directory.
-    pub(super) async fn begin(
+    async fn begin(
         &self,
         connection: &mut UpstreamConnection,
-        limit: Duration,
+        budget: TimeBudget,
     ) -> Result<Arc<Directory>, ReadError> {
-        let deadline = self.deadline(limit);
         // First, so that a refused reader account is reported as such.
-        self.log_in(connection, deadline).await?;
+        self.log_in(connection, budget.deadline).await?;
         match self.directory(&connection.target.name) {
             Some(directory) => Ok(directory),
-            None => self.survey_once(connection, limit, deadline).await,
+            None => self.survey_once(connection, budget).await,
         }
     }
 
@@ -248,6 +253,10 @@ impl Reader {
     pub fn too_many_logins_shown_for(&self) -> Option<Duration> {
         let reported_at = (*self.too_many_logins_at.lock())?;
         Some(self.clock.now().until(reported_at.after(TOO_MANY_LOGINS_SHOW_FOR))).filter(|left| !left.is_zero())
+    }
+
+    fn budget(&self, limit: Duration) -> TimeBudget {
+        TimeBudget { limit, deadline: self.deadline(limit) }
     }
 
     pub(super) fn deadline(&self, limit: Duration) -> ProcessTick {

@@ -41,7 +41,7 @@ impl Reader {
         searches: impl FnOnce(&Directory) -> Vec<Search>,
         limit: Duration,
     ) -> Result<Found, ReadError> {
-        let directory = self.begin(connection, limit).await?;
+        let directory = self.begin(connection, self.budget(limit)).await?;
         let (deadline, mut cut_by) = (self.deadline(limit * SEARCH_TIME_FACTOR), None);
         let now = self.time_of(&connection.target.name, &directory);
         let mut found = Found { now, entries: Vec::new(), counts: Vec::new(), truncated: false, directory };

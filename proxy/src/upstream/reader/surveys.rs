@@ -9,7 +9,7 @@ use bindproxy_status::{Access, READER};
 
 use super::inquiry::Inquiry;
 use super::inspection::Depth;
-use super::{ReadError, Reader, access};
+use super::{ReadError, Reader, TimeBudget, access};
 use crate::codec::code;
 use crate::codec::search::Search;
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
@@ -90,11 +90,10 @@ impl Reader {
         connection: &mut UpstreamConnection,
         limit: Duration,
     ) -> Result<Arc<Directory>, ReadError> {
-        self.survey_until(connection, Depth::Full, limit, self.deadline(limit)).await
+        self.survey_within(connection, Depth::Full, self.budget(limit)).await
     }
 
-    /// Lets one session ask while the others wait for its answer. `limit` is the whole time of the read, which ends at
-    /// `deadline`.
+    /// Lets one session ask while the others wait for its answer.
     ///
     /// After a failed survey, reads fail at once for a while, so that not every login waits for a slow directory. But
     /// the first login gives a survey only half a second. If that was too short, it says nothing about a read that has
@@ -102,31 +101,29 @@ impl Reader {
     pub(super) async fn survey_once(
         &self,
         connection: &mut UpstreamConnection,
-        limit: Duration,
-        deadline: ProcessTick,
+        budget: TimeBudget,
     ) -> Result<Arc<Directory>, ReadError> {
-        let _permit = self.take(&self.surveying, deadline).await?;
+        let _permit = self.take(&self.surveying, budget.deadline).await?;
         let last = self.surveys.lock().get(&connection.target.name).cloned();
         match last {
             Some(Survey::Known(directory)) => Ok(directory),
             Some(Survey::Failed { at, access: _, is_unknown_kind, timed_out_within })
                 if self.clock.now().since(at) < SURVEY_RETRY_DELAY
-                    && timed_out_within.is_none_or(|had| limit <= had) =>
+                    && timed_out_within.is_none_or(|had| budget.limit <= had) =>
             {
                 Err(if is_unknown_kind { ReadError::UnknownDirectory } else { ReadError::NotSurveyed })
             }
-            Some(Survey::Failed { .. }) | None => self.survey_until(connection, Depth::Brief, limit, deadline).await,
+            Some(Survey::Failed { .. }) | None => self.survey_within(connection, Depth::Brief, budget).await,
         }
     }
 
-    async fn survey_until(
+    async fn survey_within(
         &self,
         connection: &mut UpstreamConnection,
         depth: Depth,
-        limit: Duration,
-        deadline: ProcessTick,
+        budget: TimeBudget,
     ) -> Result<Arc<Directory>, ReadError> {
-        let asked = self.ask_about_itself(connection, depth, deadline).await.map(Arc::new);
+        let asked = self.ask_about_itself(connection, depth, budget.deadline).await.map(Arc::new);
         if let (Ok(directory), Some(login)) = (&asked, &self.login) {
             login.note_policy(directory);
         }
@@ -142,7 +139,8 @@ impl Reader {
                     Some(error.access())
                 },
                 is_unknown_kind: matches!(error, ReadError::UnknownDirectory | ReadError::Lightweight),
-                timed_out_within: matches!(error, ReadError::Exchange(ExchangeError::Timeout(_))).then_some(limit),
+                timed_out_within: matches!(error, ReadError::Exchange(ExchangeError::Timeout(_)))
+                    .then_some(budget.limit),
             },
         };
         let mut surveys = self.surveys.lock();
