@@ -236,7 +236,7 @@ impl Session {
 
     /// Returns whether a session that is about to sleep should call [`Self::detach_or_share`] first.
     pub(super) fn is_due_to_detach(&self, cx: &Context<'_>, phase: Phase) -> bool {
-        let is_waited_for = |attached: &Attachment| attached.target().state.is_waited_for();
+        let is_waited_for = |attached: &Attachment| attached.target().state.capacity.is_waited_for();
         phase == Phase::IdleAttached && self.attached.as_ref().is_some_and(is_waited_for)
             || matches!(phase, Phase::Idle | Phase::IdleAttached)
                 && self.could_share().is_some_and(|membership| membership.is_due_to_share(cx))

@@ -106,7 +106,7 @@ impl Session {
             Login::Bound(name) if !self.searches.login_is_unchecked => {
                 // Active Directory fixes a connection's rights at its login. After Alice is removed from a group, her
                 // old connection still sees what the group may see, and must not fill the cache for her new logins.
-                let fixes_rights = |attached: &Attachment| attached.target().state.may_be_active_directory();
+                let fixes_rights = |attached: &Attachment| attached.target().state.root_dse.may_be_active_directory();
                 if self.attached.as_ref().is_none_or(fixes_rights) {
                     Identity::BoundAt(name, self.searches.logged_in)
                 } else {

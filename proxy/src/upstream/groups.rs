@@ -100,7 +100,7 @@ impl Groups {
         if let Some(membership) = &mut membership {
             membership.offer_connection_to(own.target());
         }
-        if own.target().state.excess() > 0 {
+        if own.target().state.capacity.excess() > 0 {
             pool.shortage.notify_one();
         }
         Ok(Attachment::Own(own, membership))
@@ -114,7 +114,7 @@ impl Groups {
     /// Returns whether the servers have room for a connection for each anonymous listing, and the mode lets it be used.
     #[must_use]
     pub fn shares_only_lookups(&self) -> bool {
-        let has_room = || self.resources.pool.targets().iter().all(|target| target.state.has_room_to_spare());
+        let has_room = || self.resources.pool.targets().iter().all(|target| target.state.capacity.has_room_to_spare());
         self.resources.limits.get().mode == SharingMode::WhenNeeded && has_room()
     }
 

@@ -220,8 +220,8 @@ impl Targets {
         // The next bind of the same name goes to the same upstream.
         let bound_to = up().find(|target| self.policy.strategy == Strategy::Affinity && target.name == held.upstream);
         match bound_to {
-            Some(target) => target.state.slots.has_room(),
-            None => up().any(|target| target.state.slots.has_room()),
+            Some(target) => target.state.capacity.slots.has_room(),
+            None => up().any(|target| target.state.capacity.slots.has_room()),
         }
     }
 
@@ -288,7 +288,7 @@ impl Targets {
             return self.has_healthy_server();
         }
         let is_better = |other: &Arc<Target>| {
-            other.state.is_healthy() && other.state.slots.has_room() && self.takes_new_clients(other)
+            other.state.is_healthy() && other.state.capacity.slots.has_room() && self.takes_new_clients(other)
         };
         self.list.len() > 1 && !self.takes_new_clients(target) && self.list.iter().any(is_better)
     }
@@ -374,7 +374,7 @@ impl Targets {
     /// Returns the problem and its remedy if the servers, as last seen, do not all hold the same directory.
     #[must_use]
     pub fn different_directories(&self) -> Option<String> {
-        let servers = self.list.iter().filter_map(|it| Some((&*it.name, it.state.suffixes.lock().clone()?)));
+        let servers = self.list.iter().filter_map(|it| Some((&*it.name, it.state.root_dse.suffixes()?)));
         suffixes::different_directories(&servers.collect::<Vec<_>>())
     }
 
@@ -401,7 +401,7 @@ impl Targets {
         match self.request_password_policy {
             RequestPasswordPolicy::Always => true,
             RequestPasswordPolicy::Never => false,
-            RequestPasswordPolicy::Auto => target.state.supports_password_policy(),
+            RequestPasswordPolicy::Auto => target.state.root_dse.supports_password_policy(),
         }
     }
 
@@ -411,7 +411,7 @@ impl Targets {
         match self.policy.tell_client_address {
             TellClientAddress::Always => true,
             TellClientAddress::Never => false,
-            TellClientAddress::Auto => !target.state.may_be_active_directory(),
+            TellClientAddress::Auto => !target.state.root_dse.may_be_active_directory(),
         }
     }
 

@@ -18,7 +18,7 @@ pub(super) fn report(upstream: &Endpoints) -> UpstreamReport {
         up: target.state.is_up(),
         priority: rank.priority,
         weight: rank.weight,
-        connections: target.state.permits.taken(),
+        connections: target.state.capacity.permits.taken(),
         last_error: target.last_error(),
     });
     let mut endpoints: Vec<_> = servers.collect();
@@ -99,8 +99,8 @@ pub(super) fn set_gauges(shared: &Shared, targets: &Targets, upstream: &Endpoint
     metrics.up.set(i64::from(up > 0));
     metrics.endpoints_up.set(up);
     metrics.endpoints_down.set(down);
-    metrics.exhausted.set(i64::from(upstream.iter().any(|target| target.state.slots.is_exhausted())));
-    metrics.sharing.set(i64::from(upstream.iter().any(|target| target.state.is_sharing())));
+    metrics.exhausted.set(i64::from(upstream.iter().any(|target| target.state.capacity.slots.is_exhausted())));
+    metrics.sharing.set(i64::from(upstream.iter().any(|target| target.state.capacity.is_sharing())));
     for (label, reason) in [
         (SickReason::DatabaseUnavailable, UpstreamReason::DatabaseUnavailable),
         (SickReason::EntriesMissing, UpstreamReason::EntriesMissing),

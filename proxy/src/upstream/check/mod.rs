@@ -23,7 +23,6 @@ use super::health::outage::Failure;
 use super::server::Target;
 use super::server::addresses::Address;
 use super::server::mark::CheckMark;
-use super::server::suffixes::Suffixes;
 use super::targets::Targets;
 use crate::codec::search::{Entry, Filter, Scope, Search};
 use crate::codec::{build, code, oid};
@@ -226,7 +225,7 @@ pub async fn connect_to_one_of(
     let open = async |address: &Arc<Address>| {
         let mut connection = dialer.connect_at(target, address.clone(), Handshake::Resumed, deadline, limit).await?;
         let is_new_address =
-            (policy.enabled || target.has_own_identity) && !target.state.has_answered_from(address.socket);
+            (policy.enabled || target.has_own_identity) && !target.state.loop_guard.has_answered_from(address.socket);
         let needs_proof =
             is_new_address || options.needs_probe || target.state.has_recent_failure() || address.has_recent_failure();
         if needs_proof {
@@ -269,17 +268,11 @@ async fn query_root(
     if result != Some(code::SUCCESS) {
         connection.check_after_refusal(limit).await;
     }
-    // Access rules may hide the rootDSE, or only its controls. The safe guess is then that the server has them: without
-    // the password policy control, a user who must change the password would get cached answers.
-    let shown = root.as_ref().filter(|root| !root.values("supportedControl").is_empty());
-    let may_support = |control: &[u8]| shown.is_none_or(|root| root.has_value("supportedControl", control));
     connection.target.has_answered.store(true, Ordering::Relaxed);
     let state = &connection.target.state;
-    state.set_supports_password_policy(may_support(oid::PASSWORD_POLICY));
-    state.set_may_be_active_directory(may_support(oid::SD_FLAGS));
-    *state.suffixes.lock() = root.as_ref().and_then(Suffixes::of);
+    state.root_dse.learn(root.as_ref());
     // Last, because from then on a client's connection no longer asks for itself.
-    state.note_answer_from(connection.address.socket);
+    state.loop_guard.note_answer_from(connection.address.socket);
     Ok(root)
 }
 

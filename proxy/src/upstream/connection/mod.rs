@@ -86,7 +86,7 @@ pub struct UpstreamConnection {
     pub(super) slot: Option<SessionSlot>,
     bound_as: BoundAs,
     pub(super) message_ids: MessageIds,
-    /// The value of [`super::server::TargetState::loops_found`] when the connection was opened.
+    /// The value of [`super::server::loop_guard::LoopGuard::loops_found`] when the connection was opened.
     loops_found: u64,
     pub(super) server_state: ServerState,
     /// The name of the domain controller at the other end, once it was asked.
@@ -111,7 +111,7 @@ impl UpstreamConnection {
     pub fn new(transport: Transport, target: Arc<Target>, address: Arc<Address>, clock: Clock) -> Self {
         let bound_as = if target.has_own_identity { BoundAs::Somebody } else { BoundAs::Anonymous };
         Self {
-            loops_found: target.state.loops_found(),
+            loops_found: target.state.loop_guard.loops_found(),
             transport,
             target,
             address,
@@ -162,7 +162,7 @@ impl UpstreamConnection {
         !self.is_dedicated
             && self.bound_as != BoundAs::Unknown
             && self.unread.is_empty()
-            && self.loops_found == self.target.state.loops_found()
+            && self.loops_found == self.target.state.loop_guard.loops_found()
     }
 
     /// Returns whether a new connection to the same server would lead to a better address.

@@ -58,7 +58,7 @@ impl Endpoints {
         };
         let policy = &loaded.config.upstream_policy;
         let built = empty.filled(policy, previous)?;
-        built.iter().for_each(|target| target.state.set_limits(policy));
+        built.iter().for_each(|target| target.state.capacity.set_limits(policy));
         Ok(built)
     }
 
@@ -181,7 +181,7 @@ impl Endpoints {
             priority: self.configured.priority,
             weight: self.configured.weight,
             up: self.iter().any(|target| is_usable(&target.state)),
-            connections: self.iter().map(|target| target.state.permits.taken()).sum(),
+            connections: self.iter().map(|target| target.state.capacity.permits.taken()).sum(),
             hash: self.hash,
         }
     }
@@ -197,7 +197,7 @@ impl Endpoints {
             priority: rank.tier(),
             weight: rank.share(),
             up: is_usable(&target.state),
-            connections: target.state.permits.taken(),
+            connections: target.state.capacity.permits.taken(),
             hash: target.hash,
         };
         // Every login comes here, so a single server costs no allocation.

@@ -66,7 +66,7 @@ impl Pool {
         }
         let is_dedicated = matches!(need, Need::Dedicated(_));
         let mut connection = loop {
-            let granted = match target.state.permits.try_take() {
+            let granted = match target.state.capacity.permits.try_take() {
                 Some(permit) => Granted::Permit(permit),
                 None if self.close_one_idle(&target.name) => continue,
                 None => self.wait(target, queue_timeout.min(left())).await?,
@@ -199,7 +199,7 @@ impl Pool {
         if limit.is_zero() {
             return Err(Failure::Full);
         }
-        let place = target.state.permits.wait(self.worker, self.now()).map_err(|_| Failure::Full)?;
+        let place = target.state.capacity.permits.wait(self.worker, self.now()).map_err(|_| Failure::Full)?;
         let _waiting = Waiting::for_connection(self, target);
         (self.reclaim)(ReclaimRequest::ShedIdle(target.name.clone()));
         let claim = Claim { pool: self, key: (target.name.clone(), place.serial) };

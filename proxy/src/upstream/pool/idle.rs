@@ -68,7 +68,7 @@ impl Pool {
         // Dropped last, so that the session that gets the slot also finds the connection.
         let _slot = connection.slot.take();
         let name = connection.target.name.clone();
-        match connection.target.state.permits.next_local(self.worker, now) {
+        match connection.target.state.capacity.permits.next_local(self.worker, now) {
             Handover::OtherWorker => {}
             Handover::Local { serial, grant } => {
                 self.set_aside.borrow_mut().insert((name.clone(), serial), connection);

@@ -18,7 +18,6 @@ mod slots;
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
@@ -179,7 +178,7 @@ impl Pool {
     /// Returns the number of sessions, of all workers, that wait for a connection.
     #[must_use]
     pub fn queued(&self) -> usize {
-        self.targets.borrow().iter().map(|target| target.state.permits.waiting()).sum()
+        self.targets.borrow().iter().map(|target| target.state.capacity.permits.waiting()).sum()
     }
 
     pub(super) fn now(&self) -> ProcessTick {
@@ -338,7 +337,7 @@ struct Waiting<'a> {
 impl<'a> Waiting<'a> {
     fn for_connection(pool: &'a Pool, target: &'a Target) -> Self {
         // The request visits every session. Those that become idle later see for themselves that others wait.
-        if target.state.waiting.fetch_add(1, Ordering::Relaxed) == 0 {
+        if target.state.capacity.start_waiting() {
             (pool.reclaim)(ReclaimRequest::ReturnIdle);
         }
         pool.metrics.pool_queue().waiting.inc();
@@ -349,7 +348,7 @@ impl<'a> Waiting<'a> {
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        self.target.state.waiting.fetch_sub(1, Ordering::Relaxed);
+        self.target.state.capacity.stop_waiting();
         self.pool.metrics.pool_queue().waiting.dec();
     }
 }

@@ -98,7 +98,7 @@ impl Pool {
             None => self
                 .open(
                     target,
-                    target.state.permits.try_take()?,
+                    target.state.capacity.permits.try_take()?,
                     Need::Read(None).connect_options(),
                     self.timeouts(limit),
                 )

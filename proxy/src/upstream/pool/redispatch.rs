@@ -72,7 +72,8 @@ impl Pool {
         if addresses.is_empty() {
             return None;
         }
-        let (slot, permit) = (self.slot_soon(target, need.slot_kind()).await?, target.state.permits.try_take()?);
+        let (slot, permit) =
+            (self.slot_soon(target, need.slot_kind()).await?, target.state.capacity.permits.try_take()?);
         let (targets, limit) = (self.targets(), timeouts.left(self.now()));
         let opened =
             check::connect_to_one_of(addresses, &self.dialer, target, &targets, need.connect_options(), limit, limit)

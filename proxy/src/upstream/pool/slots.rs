@@ -46,12 +46,13 @@ impl Pool {
 
     /// Takes a slot of `target` if one is free, or if idle anonymous sessions can give one back in time.
     pub(super) async fn slot_soon(&self, target: &Target, kind: SlotKind) -> Option<SessionSlot> {
-        let queue_timeout = if target.state.slots.some_can_be_returned() { SLOT_RETURN_WAIT } else { Duration::ZERO };
+        let queue_timeout =
+            if target.state.capacity.slots.some_can_be_returned() { SLOT_RETURN_WAIT } else { Duration::ZERO };
         self.slot(target, kind, queue_timeout).await
     }
 
     pub(super) async fn slot(&self, target: &Target, kind: SlotKind, queue_timeout: Duration) -> Option<SessionSlot> {
-        let slots = &target.state.slots;
+        let slots = &target.state.capacity.slots;
         if let Some(slot) = slots.try_take(kind) {
             return Some(slot);
         }
@@ -66,9 +67,9 @@ impl Pool {
     /// Records that a session got no connection to `target`. Returns the reason if clients that stay connected are the
     /// cause.
     pub(super) fn refused(&self, target: &Target) -> Option<HeldByClients> {
-        let slots = &target.state.slots;
+        let slots = &target.state.capacity.slots;
         let held = slots.record_refusal().then(|| HeldByClients { upstream: target.name.clone() })?;
-        if target.state.refusal_log.is_due(self.now()) {
+        if target.state.capacity.refusal_log.is_due(self.now()) {
             tracing::warn!("{held}: new clients can log in and do nothing else; raise upstreamPolicy.maxConnections");
         }
         Some(held)

@@ -5,13 +5,16 @@ pub(crate) mod after_refusal;
 pub(crate) mod answer_fault;
 pub(crate) mod answer_watch;
 pub(crate) mod candidates;
+mod capacity;
 pub(crate) mod distance;
 pub(crate) mod idle_limit;
 mod location;
+pub(crate) mod loop_guard;
 pub mod mark;
 pub(crate) mod own_identity;
 pub(crate) mod permits;
 mod report;
+mod root_dse;
 pub(crate) mod session_slots;
 mod state;
 pub(crate) mod suffixes;
@@ -91,7 +94,7 @@ impl Target {
     }
 
     fn exhausted(&self) -> Option<HeldByClients> {
-        self.state.slots.is_exhausted().then(|| HeldByClients { upstream: self.name.clone() })
+        self.state.capacity.slots.is_exhausted().then(|| HeldByClients { upstream: self.name.clone() })
     }
 
     #[must_use]

@@ -117,7 +117,7 @@ impl Target {
             Err(None) => return,
         };
         if outcome.as_ref().is_err_and(|fault| fault.reason == UpstreamReason::PointsAtItself) {
-            self.state.note_loop();
+            self.state.loop_guard.note_loop();
         }
         let error = outcome.as_ref().err().map(|fault| fault.detail.clone()).unwrap_or_default();
         match self.state.change_health(|health| health.record(outcome, policy)) {

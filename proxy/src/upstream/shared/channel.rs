@@ -6,7 +6,6 @@ use std::future::poll_fn;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
 use bindproxy_core::time::ProcessTick;
@@ -211,9 +210,9 @@ fn count_in(membership: &Membership, server: &Target) {
     server.metrics.shared_sessions.inc();
     let resources = &membership.group.resources;
     if membership.group.kind == Kind::LoggedIn
-        && server.state.sharing_logins.fetch_add(1, Ordering::Relaxed) == 0
+        && server.state.capacity.start_sharing()
         && resources.limits.get().mode == SharingMode::WhenNeeded
-        && server.state.sharing_log.is_due(resources.pool.now())
+        && server.state.capacity.sharing_log.is_due(resources.pool.now())
     {
         let threshold = resources.pool.targets().policy.sharing_threshold();
         tracing::warn!(
@@ -227,6 +226,6 @@ fn count_in(membership: &Membership, server: &Target) {
 fn count_out(membership: &Membership, server: &Target) {
     server.metrics.shared_sessions.dec();
     if membership.group.kind == Kind::LoggedIn {
-        server.state.sharing_logins.fetch_sub(1, Ordering::Relaxed);
+        server.state.capacity.stop_sharing();
     }
 }

@@ -35,7 +35,7 @@ impl Membership {
 
     /// Lets the session be asked for its connection when `server` is short of them.
     pub fn offer_connection_to(&mut self, server: &Target) {
-        let candidate = server.state.candidates.offer(self.group.members.clone(), self.since);
+        let candidate = server.state.capacity.candidates.offer(self.group.members.clone(), self.since);
         self.offer = Some(Box::new((candidate, server.state.clone())));
     }
 
@@ -74,7 +74,7 @@ impl Membership {
 
     /// The shortage may have ended since the session was asked.
     fn is_asked(&self) -> bool {
-        self.offer.as_deref().is_some_and(|(candidate, server)| candidate.is_asked() && server.excess() > 0)
+        self.offer.as_deref().is_some_and(|(candidate, server)| candidate.is_asked() && server.capacity.excess() > 0)
     }
 
     /// Returns whether the session should give up its own connection now. If not, it is woken when that may have changed.

@@ -24,24 +24,25 @@ pub async fn run(resources: &Resources) {
 }
 
 fn ask(resources: &Resources, target: &Target) -> bool {
-    let (limits, state) = (resources.limits.get(), &target.state);
+    let limits = resources.limits.get();
+    let capacity = &target.state.capacity;
     let asks = match limits.mode {
         SharingMode::WhenNeeded => true,
         // They share by themselves after `afterMilliseconds`.
-        SharingMode::SameCredentials => state.is_waited_for(),
+        SharingMode::SameCredentials => capacity.is_waited_for(),
         SharingMode::Anonymous | SharingMode::Off => false,
     };
     let demand = Demand {
-        excess: if asks { state.excess() as usize } else { 0 },
+        excess: if asks { capacity.excess() as usize } else { 0 },
         group_connections: limits.connections,
-        min_age: if state.is_waited_for() { Duration::ZERO } else { limits.after },
+        min_age: if capacity.is_waited_for() { Duration::ZERO } else { limits.after },
     };
-    state.candidates.ask(demand, resources.pool.now())
+    capacity.candidates.ask(demand, resources.pool.now())
 }
 
 /// Returns whether a session that finds no room at `target` is likely to get some if it waits.
 pub fn may_free_slot(resources: &Resources, target: &Target) -> bool {
     let limits = resources.limits.get();
     matches!(limits.mode, SharingMode::WhenNeeded | SharingMode::SameCredentials)
-        && target.state.candidates.can_free_connection(limits.connections, resources.pool.now())
+        && target.state.capacity.candidates.can_free_connection(limits.connections, resources.pool.now())
 }

@@ -72,7 +72,7 @@ impl Group {
         }
         let most = self.max_anonymous_connections().min(self.queues.borrow().len());
         let may_grow = self.connections.borrow().iter().filter(|shared| shared.is_serving()).count() < most
-            && best.target.state.slots.has_room();
+            && best.target.state.capacity.slots.has_room();
         let group = self.clone();
         tokio::task::spawn_local(async move {
             if !(may_grow && matches!(group.open().await, Ok(Found::Shared(_)))) {
