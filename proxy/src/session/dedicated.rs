@@ -11,7 +11,7 @@ use super::{Next, Session};
 use crate::net::stream::Liveness;
 use crate::refusal::{Closing, End};
 use crate::upstream::attachment::Attachment;
-use crate::upstream::pool::exclusive::ExclusiveConnection;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 
 pub(super) const LOST: Next = Next::Disconnect(End::Closed(Closing::DedicatedLost));

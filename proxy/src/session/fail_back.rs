@@ -30,7 +30,7 @@ impl Session {
             op::ADD_REQUEST | op::MODIFY_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST | op::EXTENDED_REQUEST
         );
         if is_write && matches!(result, code::REFERRAL | code::UNWILLING_TO_PERFORM) && self.may_get_better_server() {
-            self.worker.pool.report_refused_write();
+            self.worker.pool.routing.report_refused_write();
             self.choose_as_canary();
             self.handle.start_failing_back(self.worker.now());
         }
@@ -77,7 +77,7 @@ impl Session {
     /// Returns true if the client's next login will test a primary that looks empty.
     fn choose_as_canary(&self) -> bool {
         let (Login::Bound(name), Some(attached)) = (&self.login, &self.attached) else { return false };
-        self.may_be_canary() && self.worker.pool.choose_canary(name, attached.target())
+        self.may_be_canary() && self.worker.pool.routing.choose_canary(name, attached.target())
     }
 
     fn may_get_better_server(&self) -> bool {

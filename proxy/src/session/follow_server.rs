@@ -52,7 +52,7 @@ impl Session {
             return true;
         }
         match self.attached.as_mut().and_then(Attachment::own) {
-            Some(own) => self.worker.pool.test_failing_server_if_due(own).await,
+            Some(own) => self.worker.pool.routing.test_failing_server_if_due(own).await,
             None => true,
         }
     }
@@ -64,7 +64,7 @@ impl Session {
     /// Returns whether the session should leave its server. For a shared connection the group decides that.
     pub(super) fn advice(&self) -> Advice {
         match &self.attached {
-            Some(Attachment::Own(own, _)) => self.worker.pool.advice(own),
+            Some(Attachment::Own(own, _)) => self.worker.pool.routing.advice(own),
             Some(Attachment::Shared(_)) | None => Advice::Stay,
         }
     }

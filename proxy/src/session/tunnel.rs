@@ -12,8 +12,8 @@ use crate::net::stream::Liveness;
 use crate::net::tunnel::{Broken, Tunnel};
 use crate::refusal::{Closing, End};
 use crate::upstream::attachment::Attachment;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::health::advice::Advice;
-use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::worker::sessions::{Command, Phase};
 
 /// A stream without traffic for this long counts as idle, because the proxy cannot see where an operation ends.

@@ -7,8 +7,8 @@ use std::task::{Context, Poll, ready};
 
 use bindproxy_core::time::ProcessTick;
 
+use super::connection::exclusive::ExclusiveConnection;
 use super::connection::{PROBE_AFTER_IDLE, ServerState};
-use super::pool::exclusive::ExclusiveConnection;
 use super::server::Target;
 use super::server::addresses::Address;
 use super::shared::channel::Channel;

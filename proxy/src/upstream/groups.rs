@@ -8,7 +8,7 @@ use rand::RngExt as _;
 use zeroize::Zeroizing;
 
 use super::attachment::Attachment;
-use super::pool::exclusive::ExclusiveConnection;
+use super::connection::exclusive::ExclusiveConnection;
 use super::pool::{CheckoutError, Need, Pool};
 use super::server::TargetState;
 use super::server::session_slots::{HeldByClients, SlotKind};
@@ -37,7 +37,7 @@ impl Groups {
     /// `workers` is the number of workers among which `sharing.connections` is divided.
     #[must_use]
     pub fn new(pool: Rc<Pool>, workers: usize) -> Self {
-        let limits = Limits::of(&pool.targets(), workers);
+        let limits = Limits::of(&pool.routing.targets(), workers);
         let resources = Resources::new(pool, limits);
         let anonymous = Group::new(Kind::Anonymous, resources.clone());
         Self { resources, workers, anonymous, logged_in: RefCell::default(), key: Zeroizing::new(rand::rng().random()) }
@@ -114,7 +114,8 @@ impl Groups {
     /// Returns whether the servers have room for a connection for each anonymous listing, and the mode lets it be used.
     #[must_use]
     pub fn shares_only_lookups(&self) -> bool {
-        let has_room = || self.resources.pool.targets().iter().all(|target| target.state.capacity.has_room_to_spare());
+        let has_room =
+            || self.resources.pool.routing.targets().iter().all(|target| target.state.capacity.has_room_to_spare());
         self.resources.limits.get().mode == SharingMode::WhenNeeded && has_room()
     }
 
@@ -137,7 +138,7 @@ impl Groups {
 
     /// Follows changes of the configuration and of the servers. Called every second, and after a reload.
     pub fn sweep(&self) {
-        self.resources.limits.set(Limits::of(&self.resources.pool.targets(), self.workers));
+        self.resources.limits.set(Limits::of(&self.resources.pool.routing.targets(), self.workers));
         self.resources.wipe();
         self.resources.pool.shortage.notify_one();
         self.anonymous.sweep();

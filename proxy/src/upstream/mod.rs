@@ -3,7 +3,8 @@
 //! [`targets`] has the servers of one configuration, in the order of [`select`]; [`discover`] finds those that DNS lists.
 //! What all workers know about a server is in [`server`]. [`check`] watches it, and [`health`] judges what checks and clients
 //! find there. A [`connection`] belongs to one worker, and is checked out from its [`pool`]. A session uses an
-//! exclusive or a [`shared`] one as its [`attachment`]. [`reader`] reads the state of accounts.
+//! exclusive or a [`shared`] one as its [`attachment`]. [`routing`] tells it when to change servers, and reports how
+//! its binds end. [`reader`] reads the state of accounts.
 
 pub(crate) mod attachment;
 pub(crate) mod check;
@@ -14,6 +15,7 @@ pub(crate) mod health;
 pub(crate) mod pdc_emulator;
 pub(crate) mod pool;
 pub(crate) mod reader;
+pub(crate) mod routing;
 pub mod select;
 pub mod server;
 pub(crate) mod shared;

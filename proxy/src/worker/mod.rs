@@ -281,7 +281,7 @@ impl Worker {
     fn obey(&self, order: Order) {
         match order {
             Order::UseSettings(settings) => {
-                self.pool.use_targets(settings.targets.clone());
+                self.pool.routing.use_targets(settings.targets.clone());
                 self.groups.sweep();
                 *self.settings.borrow_mut() = settings;
             }

@@ -8,7 +8,7 @@ use crate::net::stream::Liveness;
 use crate::refusal::{ErrorAnswer, Refusal};
 use crate::session::state::Login;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::pool::exclusive::ExclusiveConnection;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::select::affinity::NameHash;
 use crate::upstream::server::addresses::Address;
@@ -37,7 +37,7 @@ impl BindExchange<'_> {
                 Need::SimpleBind(name) => simple(name),
                 other => other,
             };
-            if let Some(avoided) = worker.pool.address_to_avoid(self.request) {
+            if let Some(avoided) = worker.pool.routing.address_to_avoid(self.request) {
                 Box::pin(self.attach_avoiding(&avoided, need)).await;
             }
             if self.session.attached.is_none() {
@@ -87,9 +87,9 @@ impl BindExchange<'_> {
     pub(super) fn has_connection(&self) -> bool {
         let Some(Attachment::Own(own, _)) = &self.session.attached else { return false };
         own.is_clean()
-            && match self.session.worker.pool.address_to_avoid(self.request) {
+            && match self.session.worker.pool.routing.address_to_avoid(self.request) {
                 Some(avoided) => !Arc::ptr_eq(own.address(), &avoided) && own.address().is_healthy(),
-                None => self.session.worker.pool.is_right_server(own, self.need()),
+                None => self.session.worker.pool.routing.is_right_server(own, self.need().name()),
             }
     }
 

@@ -204,7 +204,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         let (worker, request) = (&self.exchange.session.worker, self.exchange.request);
         let cache = worker.shared.gate.cache();
         if cache.was_right(self.attempt.flow.credential()) {
-            worker.pool.report_good_password_refused(target, address, request, cache.distrusts(&target.name));
+            worker.pool.routing.report_good_password_refused(target, address, request, cache.distrusts(&target.name));
             // Behind a load balancer, this connection may lead to an empty machine that no new one would reach.
             if let Some(attached) = &mut self.exchange.session.attached {
                 attached.taint();

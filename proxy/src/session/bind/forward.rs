@@ -10,8 +10,8 @@ use crate::metrics::{Operation, UpstreamResult};
 use crate::refusal::{ErrorAnswer, Refusal};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::{ExchangeError, PolicyControl};
-use crate::upstream::pool::bind_report::BindOutcome;
 use crate::upstream::pool::{CheckoutError, Need};
+use crate::upstream::routing::bind_report::BindOutcome;
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 use crate::upstream::shared::queue::Serial;
@@ -43,8 +43,8 @@ impl BindExchange<'_> {
         let worker = self.session.worker.clone();
         let serial = worker.groups.next_serial();
         // Boxed, because these rare steps would enlarge the state of every login.
-        let is_canary =
-            worker.pool.has_server_that_looks_empty() && Box::pin(self.session.attach_for_canary_login(bind)).await;
+        let is_canary = worker.pool.routing.has_server_that_looks_empty()
+            && Box::pin(self.session.attach_for_canary_login(bind)).await;
         if !is_canary {
             self.attach(Need::SimpleBind).await?;
         }
@@ -67,7 +67,7 @@ impl BindExchange<'_> {
             exchanged.as_ref().ok().and_then(|(message, answer)| Verdict::from_response(message, answer).ok());
         let result = exchanged.as_ref().map(|_| verdict.as_ref());
         let outcome = BindOutcome { bind, result, answers_before, adds_password_policy: adds };
-        worker.pool.report_bind(attached, &outcome, |verdict| worker.shared.gate.cache().has_rule_for(verdict));
+        worker.pool.routing.report_bind(attached, &outcome, |verdict| worker.shared.gate.cache().has_rule_for(verdict));
         let metrics = &attached.target().metrics;
         match exchanged {
             Ok((message, answer)) => {
@@ -85,7 +85,9 @@ impl BindExchange<'_> {
                 let upstream = attached.target().name.clone();
                 // This bind tested a server that looks empty. If it really is, it refuses right passwords too. So the
                 // client gets `unavailable` (52) and tries again, and no failure is remembered.
-                if is_canary && !Box::pin(worker.pool.finish_canary_login(attached, bind, refused_at.is_none())).await {
+                if is_canary
+                    && !Box::pin(worker.pool.routing.finish_canary_login(attached, bind, refused_at.is_none())).await
+                {
                     self.session.attached = None;
                     return Err(Refusal::CanaryLoginFailed.into());
                 }

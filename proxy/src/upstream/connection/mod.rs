@@ -2,6 +2,7 @@
 
 pub(crate) mod bound_as;
 pub(crate) mod connect;
+pub(crate) mod exclusive;
 pub(crate) mod implicit_login;
 mod message_ids;
 pub(super) mod probe;

@@ -6,11 +6,10 @@ use std::time::Duration;
 use bindproxy_core::time::ProcessTick;
 use tokio::sync::SemaphorePermit;
 
-use super::exclusive::ExclusiveConnection;
 use super::{Failure, Need, Pool, ReclaimRequest, Waiting};
-use crate::upstream::check::diagnosis::diagnose;
 use crate::upstream::check::{self, CheckError, ConnectOptions};
 use crate::upstream::connection::connect::ConnectError;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::connection::probe::PROBE_TIMEOUT;
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::server::Target;
@@ -98,7 +97,7 @@ impl Pool {
 
     /// Returns whether a connection that a session has kept still works.
     pub async fn is_alive(&self, own: &mut ExclusiveConnection) -> bool {
-        let limit = self.targets().policy.connect_timeout_seconds.duration();
+        let limit = self.routing.targets().policy.connect_timeout_seconds.duration();
         self.passes_probe(&mut own.connection, limit, &mut None).await
     }
 
@@ -107,7 +106,8 @@ impl Pool {
     /// OpenDJ may never answer a request that has the same ID as the one just before it, which happens when one client
     /// follows another on a connection. Only binds can be renumbered, so for other requests a probe goes in between.
     pub async fn is_ready_for(&self, own: &mut ExclusiveConnection, message_id: u32) -> bool {
-        let (connection, limit) = (&mut own.connection, self.targets().policy.connect_timeout_seconds.duration());
+        let (connection, limit) =
+            (&mut own.connection, self.routing.targets().policy.connect_timeout_seconds.duration());
         !connection.message_ids.was_just_used(message_id)
             || (Box::pin(connection.read_root(limit)).await.is_ok() && connection.is_clean())
     }
@@ -153,12 +153,12 @@ impl Pool {
         timeouts: ConnectTimeouts,
     ) -> Result<UpstreamConnection, Failure> {
         let _connect_permit = self.wait_for_connect_permit(target, timeouts).await?;
-        let (targets, limit) = (self.targets(), timeouts.left(self.now()));
+        let (targets, limit) = (self.routing.targets(), timeouts.left(self.now()));
         let connecting = check::connect_for_client(&self.dialer, target, &targets, options, timeouts.head_start, limit);
         match connecting.await {
             Ok(connection) => Ok(connection.admitted(permit)),
             Err(error) => {
-                self.record_connect_failure(target, &error);
+                self.routing.record_connect_failure(target, &error);
                 if matches!(error, CheckError::Connect(ConnectError::NoDescriptor { .. })) {
                     // Idle connections to other directories hold file descriptors that are needed now.
                     self.close_all();
@@ -186,12 +186,6 @@ impl Pool {
             Ok(Ok(permit)) => Ok((state.answer_count() == answers).then_some(permit)),
             Ok(Err(_)) | Err(_) => Err(Failure::Unreachable),
         }
-    }
-
-    pub(super) fn record_connect_failure(&self, target: &Target, error: &CheckError) {
-        target.record_health(Err(diagnose(target, error)), &self.targets().policy.health_check);
-        target.metrics.connect_failure(error.kind());
-        tracing::debug!(upstream = %target.name, %error, "cannot connect");
     }
 
     /// Waits in the queue of `target` for a connection.

@@ -15,11 +15,7 @@ use std::time::Duration;
 
 use super::checkout::ConnectTimeouts;
 use super::{Failure, Need, Pool, SLOT_RETURN_WAIT};
-use crate::upstream::check::CheckError;
 use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::connection::connect::ConnectError;
-use crate::upstream::health::address::Observation;
-use crate::upstream::health::outage::Failure as AddressFailure;
 use crate::upstream::server::Target;
 use crate::upstream::targets::Tier;
 
@@ -72,7 +68,9 @@ impl Pool {
                     // No further server may be tried. If one was full, give up the silent ones and let the caller queue
                     // there: a full server frees a connection sooner than a silent one comes back.
                     None if running.is_empty() || !full.is_empty() => {
-                        running.iter().for_each(|late| self.record_overdue(&late.server.0, timeouts));
+                        running
+                            .iter()
+                            .for_each(|late| self.routing.record_overdue(&late.server.0, timeouts.head_start));
                         return Err(full.into_iter().map(|(target, _)| target).collect());
                     }
                     None => {}
@@ -82,7 +80,7 @@ impl Pool {
             match tokio::time::timeout(limit, next_result(&mut running)).await {
                 Ok((_, Ok(connection))) => {
                     let overtaken = running.iter().filter(|other| other.is_overdue);
-                    overtaken.for_each(|late| self.record_overdue(&late.server.0, timeouts));
+                    overtaken.for_each(|late| self.routing.record_overdue(&late.server.0, timeouts.head_start));
                     return Ok(connection);
                 }
                 Ok((server, Err(Failure::Full))) => full.push(server),
@@ -105,7 +103,7 @@ impl Pool {
         next: Option<&RankedTarget>,
         timeouts: ConnectTimeouts,
     ) -> Option<Duration> {
-        let (targets, (next, _)) = (self.targets.borrow(), next?);
+        let (targets, (next, _)) = (self.routing.borrow_targets(), next?);
         let is_preferred = |attempt: &Attempt<'_, F>| targets.takes_new_clients(&attempt.server.0);
         if !running.iter().any(is_preferred) || targets.takes_new_clients(next) || !targets.is_standby(next) {
             return None;
@@ -128,20 +126,6 @@ impl Pool {
         match self.slot_soon(target, need.slot_kind()).await {
             None if need.name().is_none() || matches!(need, Need::Dedicated(_)) => Err(Failure::Full),
             slot => self.checkout_at(target, need, slot, queue_timeout, timeouts).await,
-        }
-    }
-
-    /// Counts an attempt that was given up after its head start as a timeout.
-    ///
-    /// The attempt is dropped before it can time out by itself. If it did not count, a frozen primary would stay first
-    /// in the order until three health checks had failed, and every client until then would wait for the head start.
-    fn record_overdue(&self, target: &Target, timeouts: ConnectTimeouts) {
-        self.record_connect_failure(target, &CheckError::Connect(ConnectError::Timeout(timeouts.head_start)));
-        let (targets, now) = (self.targets(), self.now());
-        let (failure, policy) = (AddressFailure::Timeout, &targets.policy.health_check);
-        // The attempt has not tried the sick addresses, so it says nothing about them.
-        for address in target.state.addresses.listed().iter().filter(|it| it.health().sickness().is_none()) {
-            target.observe(address, Observation::Failed { failure, policy, now });
         }
     }
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
-use super::exclusive::ExclusiveConnection;
 use super::{Need, Pool};
 use crate::net::stream::Liveness;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::connection::{PROBE_AFTER_IDLE, UpstreamConnection};
 use crate::upstream::health::address::Observation;
 use crate::upstream::server::Target;
@@ -52,7 +52,7 @@ impl Pool {
     }
 
     pub(super) fn take_back(&self, mut connection: UpstreamConnection) {
-        let targets = self.targets();
+        let targets = self.routing.targets();
         if !connection.is_reusable() || !targets.is_current(&connection.target) {
             return;
         }
@@ -97,7 +97,7 @@ impl Pool {
     /// Called every second.
     pub fn sweep(&self) {
         let now = self.now();
-        let targets = self.targets();
+        let targets = self.routing.targets();
         let configured = targets.policy.idle_timeout_seconds.duration();
         let mut closing = Vec::new();
         for idle in self.idle.borrow_mut().values_mut() {

@@ -4,10 +4,7 @@
 //! and `idle` takes it back. Every connection needs a *permit*, and one that a client keeps also needs a *slot*, of
 //! which there are fewer. The difference is reserved for binds.
 
-pub(crate) mod bind_report;
-mod canary_login;
 mod checkout;
-pub(crate) mod exclusive;
 mod failover;
 mod idle;
 pub(crate) mod probing_read;
@@ -25,14 +22,12 @@ use thiserror::Error;
 use tokio::sync::Notify;
 
 use self::checkout::ConnectTimeouts;
-use self::exclusive::ExclusiveConnection;
 use super::check::ConnectOptions;
 use super::connection::UpstreamConnection;
 use super::connection::connect::Dialer;
+use super::connection::exclusive::ExclusiveConnection;
 use super::connection::implicit_login::FirstUse;
-use super::health::address::Observation;
-use super::health::advice::Advice;
-use super::health::view::is_server_fault;
+use super::routing::Routing;
 use super::select::affinity::NameHash;
 use super::server::session_slots::{HeldByClients, SlotKind};
 use super::server::{Target, TargetState};
@@ -130,7 +125,7 @@ pub struct Pool {
     worker: usize,
     dialer: Arc<Dialer>,
     pub(super) metrics: Arc<Metrics>,
-    targets: RefCell<Arc<Targets>>,
+    pub routing: Routing,
     reclaim: Box<dyn Fn(ReclaimRequest)>,
     idle: RefCell<HashMap<Arc<str>, Vec<UpstreamConnection>>>,
     /// Connections reserved for one waiter each, by upstream and the waiter's serial number.
@@ -154,9 +149,9 @@ impl Pool {
     ) -> Self {
         Self {
             worker,
+            routing: Routing::new(targets, dialer.clock),
             dialer,
             metrics,
-            targets: RefCell::new(targets),
             reclaim,
             idle: RefCell::default(),
             set_aside: RefCell::default(),
@@ -166,19 +161,10 @@ impl Pool {
         }
     }
 
-    /// Replaces the upstreams after the configuration was reloaded.
-    pub fn use_targets(&self, targets: Arc<Targets>) {
-        *self.targets.borrow_mut() = targets;
-    }
-
-    pub(super) fn targets(&self) -> Arc<Targets> {
-        self.targets.borrow().clone()
-    }
-
     /// Returns the number of sessions, of all workers, that wait for a connection.
     #[must_use]
     pub fn queued(&self) -> usize {
-        self.targets.borrow().iter().map(|target| target.state.capacity.permits.waiting()).sum()
+        self.routing.borrow_targets().iter().map(|target| target.state.capacity.permits.waiting()).sum()
     }
 
     pub(super) fn now(&self) -> ProcessTick {
@@ -187,46 +173,11 @@ impl Pool {
 
     #[must_use]
     pub fn need_of(&self, bind: &Bind) -> Need {
-        if bind.is_simple() { Need::SimpleBind(self.targets().affinity_of(bind.name())) } else { Need::OpaqueBind }
-    }
-
-    /// Returns whether the strategy and the health of the servers let a session send a bind on the connection that it has.
-    #[must_use]
-    pub fn is_right_server(&self, own: &ExclusiveConnection, need: Need) -> bool {
-        let (targets, attached) = (self.targets.borrow(), own.target());
-        let Some(name) = need.name() else { return targets.has_server_of(attached) && !self.has_better_than(own) };
-        // A reload may replace the target of the same server, but not its state.
-        match targets.upstream_of(name) {
-            Some(target) => Arc::ptr_eq(&target.state, &attached.state) && !own.connection.has_better_address(),
-            None => targets.has_server_of(attached),
+        if bind.is_simple() {
+            Need::SimpleBind(self.routing.targets().affinity_of(bind.name()))
+        } else {
+            Need::OpaqueBind
         }
-    }
-
-    /// Returns whether a session that is free to move should give this connection up.
-    #[must_use]
-    pub fn has_better_than(&self, own: &ExclusiveConnection) -> bool {
-        self.targets.borrow().has_better_than(own.target(), own.address())
-    }
-
-    /// Returns what any session should do about this connection.
-    #[must_use]
-    pub fn advice(&self, own: &ExclusiveConnection) -> Advice {
-        self.targets.borrow().advice(own.address(), own.connection.opened, self.now())
-    }
-
-    /// Reads the rootDSE on a session's idle connection if its server fails the health checks, and a test is due. A
-    /// server that is merely at its limit of connections passes, and keeps its clients. Returns false if the connection
-    /// is lost.
-    pub async fn test_failing_server_if_due(&self, own: &mut ExclusiveConnection) -> bool {
-        let targets = self.targets();
-        if !targets.begin_test(own.target(), own.address(), self.now()) {
-            return true;
-        }
-        let result = own.connection.read_root(targets.policy.connect_timeout_seconds.duration()).await;
-        if matches!(result, Ok(Some(code)) if !is_server_fault(code)) {
-            own.target().observe(own.address(), Observation::PassedTest { now: self.now() });
-        }
-        result.is_ok()
     }
 
     /// Checks out an idle or a new connection. It waits for a slow server for the longer of `connectTimeoutSeconds` and
@@ -256,10 +207,19 @@ impl Pool {
         tokio::time::timeout(limit, checkout).await.ok()?.ok().map(ExclusiveConnection::new)
     }
 
+    /// Checks out a connection to the server that has chosen the name of this bind as a canary, if there is one.
+    pub async fn checkout_for_canary_login(&self, bind: &Bind) -> Option<Box<ExclusiveConnection>> {
+        let timeouts =
+            ConnectTimeouts::of(self.routing.targets().policy.connect_timeout_seconds.duration(), self.now());
+        let target = self.routing.begin_canary_login(bind)?;
+        let checked_out = self.checkout_with_slot(&target, Need::SimpleBind(None), SLOT_RETURN_WAIT, timeouts).await;
+        checked_out.ok().map(ExclusiveConnection::new)
+    }
+
     /// Returns the times for a connection attempt. It times out only after the whole wait, even if its caller is in a
     /// hurry: otherwise three reads of accounts would take down a primary that stalls for a moment.
     fn timeouts(&self, head_start: Duration) -> ConnectTimeouts {
-        ConnectTimeouts { head_start, deadline: self.now().after(self.targets.borrow().connection_wait()) }
+        ConnectTimeouts { head_start, deadline: self.now().after(self.routing.borrow_targets().connection_wait()) }
     }
 
     pub(super) async fn find(
@@ -267,7 +227,7 @@ impl Pool {
         need: Need,
         last: Option<&TargetState>,
     ) -> Result<UpstreamConnection, CheckoutError> {
-        let current = self.targets();
+        let current = self.routing.targets();
         let (now, connect_timeout) = (self.now(), current.policy.connect_timeout_seconds.duration());
         let deadline = now.after(connect_timeout);
         let left = || self.now().until(deadline);

@@ -12,7 +12,7 @@ use bindproxy_core::account::AccountState;
 use bindproxy_core::time::ProcessTick;
 
 use super::Pool;
-use super::exclusive::ExclusiveConnection;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::connection::probe::PROBE_TIMEOUT;
 use crate::upstream::connection::{ExchangeError, PROBE_AFTER_IDLE, UpstreamConnection};
 use crate::upstream::reader::{ReadError, Reader};
@@ -33,7 +33,7 @@ impl Pool {
     /// Returns whether the connection needs a probe, and a read on it would carry that.
     pub(super) fn probes_with_read(&self, connection: &UpstreamConnection) -> bool {
         connection.address.distance.is_far()
-            && self.targets.borrow().reader.as_ref().is_some_and(|reader| connection.can_read(reader.id()))
+            && self.routing.borrow_targets().reader.as_ref().is_some_and(|reader| connection.can_read(reader.id()))
             && connection.needs_idle_probe(self.now())
             && !connection.has_break_since_last_answer()
             && !connection.address.after_refusal.closes()
@@ -54,7 +54,7 @@ impl Pool {
         if !self.probes_with_read(connection) {
             return Ok(reader.read(connection, name, limit).await);
         }
-        let (began, connect_timeout) = (self.now(), self.targets().policy.connect_timeout_seconds.duration());
+        let (began, connect_timeout) = (self.now(), self.routing.targets().policy.connect_timeout_seconds.duration());
         let idle_time = connection.idle_for(began);
         connection.probe_with_next_search = Some(PROBE_TIMEOUT.min(connect_timeout / 2));
         let read = reader.read(connection, name, limit).await;

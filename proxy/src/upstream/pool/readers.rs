@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use bindproxy_core::time::ProcessTick;
 
-use super::exclusive::ExclusiveConnection;
 use super::{Need, Pool};
 use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::reader::Reader;
 use crate::upstream::server::Target;
 
@@ -24,7 +24,7 @@ impl Pool {
         if !idle.last()?.address.distance.is_far() {
             return None;
         }
-        let reader = self.targets.borrow().reader.as_ref()?.id();
+        let reader = self.routing.borrow_targets().reader.as_ref()?.id();
         freshest(idle, self.now(), |_, connection| connection.can_read(reader) == can_read)
     }
 
@@ -42,7 +42,7 @@ impl Pool {
     /// Returns true if a read would be faster on a connection of the pool than on this one.
     #[must_use]
     pub fn reads_faster_than(&self, own: &ExclusiveConnection) -> bool {
-        let Some(reader) = self.targets().reader.clone().filter(|_| own.address().distance.is_far()) else {
+        let Some(reader) = self.routing.targets().reader.clone().filter(|_| own.address().distance.is_far()) else {
             return false;
         };
         !own.connection.can_read(reader.id()) && self.idle_readers(own.target(), &reader) > 0
@@ -51,7 +51,7 @@ impl Pool {
     /// Starts a replacement for the connection on which a session reads. Logins that are still under way are not
     /// counted, so under load the number of the reader's connections grows with the demand.
     pub fn replace_reader(self: &Rc<Self>, own: &ExclusiveConnection) {
-        if let Some(reader) = self.targets().reader.clone().filter(|_| own.address().distance.is_far())
+        if let Some(reader) = self.routing.targets().reader.clone().filter(|_| own.address().distance.is_far())
             && self.idle_readers(own.target(), &reader) < SPARE_READER_CONNECTIONS
         {
             self.add_reader(own.target(), &reader);
@@ -60,7 +60,7 @@ impl Pool {
 
     /// Tops up the reader's connections to the servers that get new clients. Called every second.
     pub fn refill_reader_connections(self: &Rc<Self>) {
-        let targets = self.targets();
+        let targets = self.routing.targets();
         let Some(reader) = targets.reader.as_ref().filter(|_| self.readers_under_way.get() == 0) else { return };
         let is_far = |target: &Target| target.state.addresses.listed().iter().all(|address| address.distance.is_far());
         for target in targets.iter().filter(|target| is_far(target) && targets.takes_new_clients(target)) {
@@ -86,7 +86,7 @@ impl Pool {
     }
 
     async fn log_reader_in(&self, target: &Arc<Target>, reader: &Reader) -> Option<()> {
-        let limit = self.targets().policy.connect_timeout_seconds.duration();
+        let limit = self.routing.targets().policy.connect_timeout_seconds.duration();
         // Leave the freshest ordinary connection alone. Without it, the next ordinary login would have to wait for a
         // probe, or use up one of the reader's connections.
         let idle = self.take_chosen(target, self.now(), |idle| {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::exclusive::ExclusiveConnection;
 use super::{Pool, SLOT_RETURN_WAIT, Waiting};
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::server::Target;
 use crate::upstream::server::session_slots::{HeldByClients, SessionSlot, SlotKind};
 

@@ -17,7 +17,7 @@ use super::membership::Membership;
 use super::queue::{ChannelQueue, Interruption};
 use crate::config::SharingMode;
 use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::pool::exclusive::ExclusiveConnection;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 
@@ -114,7 +114,8 @@ impl Channel {
             let shared = group.paged_by(queue);
             if shared.is_none() && group.choose(queue).is_some() { Poll::Pending } else { Poll::Ready(shared) }
         });
-        let limit = NEXT_PAGE_TIMEOUT + group.resources.pool.targets().policy.connect_timeout_seconds.duration();
+        let limit =
+            NEXT_PAGE_TIMEOUT + group.resources.pool.routing.targets().policy.connect_timeout_seconds.duration();
         match tokio::time::timeout(limit, granted).await {
             Ok(Some(shared)) => self.move_to(shared),
             Ok(None) | Err(_) => group.stop_paging(queue),
@@ -214,7 +215,7 @@ fn count_in(membership: &Membership, server: &Target) {
         && resources.limits.get().mode == SharingMode::WhenNeeded
         && server.state.capacity.sharing_log.is_due(resources.pool.now())
     {
-        let threshold = resources.pool.targets().policy.sharing_threshold();
+        let threshold = resources.pool.routing.targets().policy.sharing_threshold();
         tracing::warn!(
             upstream = %server.name,
             "clients begin to share connections, because they keep more than {threshold} or others wait; \

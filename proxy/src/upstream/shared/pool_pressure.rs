@@ -12,7 +12,7 @@ const ROUND_INTERVAL: Duration = Duration::from_millis(5);
 
 pub async fn run(resources: &Resources) {
     loop {
-        let targets = resources.pool.targets();
+        let targets = resources.pool.routing.targets();
         let has_asked = targets.iter().filter(|target| ask(resources, target)).count() > 0;
         drop(targets);
         // Also without a shortage, so that a storm of logins costs one round at a time.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::{Group, Kind};
-use crate::upstream::pool::exclusive::ExclusiveConnection;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::shared::connection::SharedConnection;
 
@@ -30,7 +30,7 @@ pub enum Found {
 
 impl Group {
     pub fn max_anonymous_connections(&self) -> usize {
-        let targets = self.resources.pool.targets();
+        let targets = self.resources.pool.routing.targets();
         self.resources.limits.get().connections
             * targets.iter().filter(|target| targets.takes_new_clients(target)).count()
     }

@@ -17,7 +17,8 @@ impl Group {
     pub async fn claim(&self, queue: &ChannelQueue) -> Option<UpstreamConnection> {
         let shared = self.spare_connection(queue)?;
         let pool = &self.resources.pool;
-        let deadline = pool.now().after(pool.targets().policy.connect_timeout_seconds.duration().min(MAX_CLAIM_WAIT));
+        let deadline =
+            pool.now().after(pool.routing.targets().policy.connect_timeout_seconds.duration().min(MAX_CLAIM_WAIT));
         shared.role.set(Role::Claimed);
         while shared.role.get() == Role::Claimed {
             if pool.now() >= deadline || !self.can_spare(&shared, queue) {

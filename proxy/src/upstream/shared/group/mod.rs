@@ -153,7 +153,7 @@ impl Group {
     }
 
     fn wants(&self, server: &Arc<Target>, address: &Address) -> bool {
-        let targets = self.resources.pool.targets();
+        let targets = self.resources.pool.routing.targets();
         if !address.is_healthy() && targets.has_better_than(server, address) {
             return false;
         }
@@ -250,7 +250,7 @@ impl Group {
         let pool = &self.resources.pool;
         for shared in self.connections.borrow().iter() {
             shared.is_wanted.set(self.wants(&shared.target, &shared.address));
-            let max_idle = pool.targets().policy.idle_timeout_seconds.duration();
+            let max_idle = pool.routing.targets().policy.idle_timeout_seconds.duration();
             if self.kind == Kind::Anonymous && shared.is_serving() && shared.is_due_for_probe(pool.now()) {
                 // The pool probes it before its next use.
                 shared.role.set(Role::Retiring);
@@ -265,7 +265,7 @@ impl Group {
         let (pool, connections) = (&self.resources.pool, self.connections.borrow().clone());
         let mut has_left = false;
         for shared in connections {
-            match pool.targets().advice(&shared.address, shared.opened, pool.now()) {
+            match pool.routing.targets().advice(&shared.address, shared.opened, pool.now()) {
                 Advice::Stay => continue,
                 Advice::Leave if shared.is_serving() => shared.role.set(Role::Retiring),
                 Advice::Leave => {}

@@ -2,16 +2,17 @@
 //! it looks empty, the writer's next login goes there as a canary, and may show that it only hides its entries. The
 //! rules are in [`crate::upstream::health::canary_login`].
 
-use super::checkout::ConnectTimeouts;
-use super::exclusive::ExclusiveConnection;
-use super::{Need, Pool, SLOT_RETURN_WAIT};
+use std::sync::Arc;
+
+use super::Routing;
 use crate::codec::bind::{Bind, Method};
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::health::address::Observation;
 use crate::upstream::health::canary_login::CanaryLogins;
 use crate::upstream::select::affinity::NameHash;
 use crate::upstream::server::Target;
 
-impl Pool {
+impl Routing {
     /// Notes that a standby has refused a write.
     pub fn report_refused_write(&self) {
         let (targets, now) = (self.targets(), self.now());
@@ -34,14 +35,12 @@ impl Pool {
         self.targets.borrow().iter().any(|target| target.state.may_hide_entries())
     }
 
-    /// Checks out a connection to the server that has chosen the name of this bind as a canary, if there is one.
-    pub async fn checkout_for_canary_login(&self, bind: &Bind) -> Option<Box<ExclusiveConnection>> {
-        let (targets, name, now) = (self.targets(), NameHash::of(bind.name()), self.now());
+    /// Returns the server that has chosen the name of this bind as a canary, if there is one. That holds for one bind.
+    pub(in crate::upstream) fn begin_canary_login(&self, bind: &Bind) -> Option<Arc<Target>> {
+        let targets = self.targets();
+        let name = NameHash::of(bind.name());
         let mut suspects = targets.iter().filter(|it| bind.method() == Method::Password && it.state.may_hide_entries());
-        let target = suspects.find(|target| target.state.change_health(|health| health.canary_logins.begin(name)))?;
-        let timeouts = ConnectTimeouts::of(targets.policy.connect_timeout_seconds.duration(), now);
-        let checked_out = self.checkout_with_slot(target, Need::SimpleBind(None), SLOT_RETURN_WAIT, timeouts).await;
-        checked_out.ok().map(ExclusiveConnection::new)
+        suspects.find(|target| target.state.change_health(|health| health.canary_logins.begin(name))).cloned()
     }
 
     /// Reads the denied entries with the rights of the writer, if it has logged in. The login alone proves nothing,

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use bindproxy_core::store::Verdict;
 
-use super::Pool;
-use super::exclusive::ExclusiveConnection;
+use super::Routing;
 use super::redispatch::hash_of;
 use crate::codec::bind::Bind;
 use crate::codec::code;
 use crate::upstream::check::diagnosis::silence;
 use crate::upstream::connection::ExchangeError;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::health::address::Observation;
 use crate::upstream::health::failed_logins::lacks_logon_server;
 use crate::upstream::health::outage::Failure;
@@ -29,7 +29,7 @@ pub struct BindOutcome<'a> {
     pub adds_password_policy: bool,
 }
 
-impl Pool {
+impl Routing {
     /// Notes how a bind on `own` has ended. `has_rule` says whether the negative cache knows an answer.
     #[inline]
     pub fn report_bind(

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::{ExchangeError, PolicyControl, UpstreamConnection};
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::net::outbox::Outbox;
 use crate::net::stream::Transport;
-use crate::upstream::connection::{ExchangeError, PolicyControl, UpstreamConnection};
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 use crate::upstream::server::session_slots::SlotKind;

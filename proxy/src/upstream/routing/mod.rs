@@ -1,0 +1,117 @@
+//! Says which server a session should use, and reports what sessions find there to the health of the servers. It holds
+//! no connection.
+
+pub(crate) mod bind_report;
+mod canary_login;
+pub(super) mod redispatch;
+
+use std::cell::{Ref, RefCell};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_core::time::ProcessTick;
+
+use super::check::CheckError;
+use super::check::diagnosis::diagnose;
+use super::connection::connect::ConnectError;
+use super::connection::exclusive::ExclusiveConnection;
+use super::health::address::Observation;
+use super::health::advice::Advice;
+use super::health::outage::Failure;
+use super::health::view::is_server_fault;
+use super::select::affinity::NameHash;
+use super::server::Target;
+use super::targets::Targets;
+use crate::clock::Clock;
+
+/// The servers of the active configuration, as one worker sees them.
+pub struct Routing {
+    targets: RefCell<Arc<Targets>>,
+    clock: Clock,
+}
+
+impl Routing {
+    pub(super) fn new(targets: Arc<Targets>, clock: Clock) -> Self {
+        Self { targets: RefCell::new(targets), clock }
+    }
+
+    /// Replaces the upstreams after the configuration was reloaded.
+    pub fn use_targets(&self, targets: Arc<Targets>) {
+        *self.targets.borrow_mut() = targets;
+    }
+
+    pub(super) fn targets(&self) -> Arc<Targets> {
+        self.targets.borrow().clone()
+    }
+
+    /// Returns the servers without touching their reference count, which all workers share. A reload replaces them, so
+    /// the result must not be held across an await.
+    #[inline]
+    pub(super) fn borrow_targets(&self) -> Ref<'_, Arc<Targets>> {
+        self.targets.borrow()
+    }
+
+    fn now(&self) -> ProcessTick {
+        self.clock.now()
+    }
+
+    /// Returns whether the strategy and the health of the servers let a session send a bind on the connection that it
+    /// has. `name` is set if the strategy ties the bind to one server.
+    #[must_use]
+    pub fn is_right_server(&self, own: &ExclusiveConnection, name: Option<NameHash>) -> bool {
+        let (targets, attached) = (self.targets.borrow(), own.target());
+        let Some(name) = name else { return targets.has_server_of(attached) && !self.has_better_than(own) };
+        // A reload may replace the target of the same server, but not its state.
+        match targets.upstream_of(name) {
+            Some(target) => Arc::ptr_eq(&target.state, &attached.state) && !own.connection.has_better_address(),
+            None => targets.has_server_of(attached),
+        }
+    }
+
+    /// Returns whether a session that is free to move should give this connection up.
+    #[must_use]
+    pub fn has_better_than(&self, own: &ExclusiveConnection) -> bool {
+        self.targets.borrow().has_better_than(own.target(), own.address())
+    }
+
+    /// Returns what any session should do about this connection.
+    #[must_use]
+    pub fn advice(&self, own: &ExclusiveConnection) -> Advice {
+        self.targets.borrow().advice(own.address(), own.connection.opened, self.now())
+    }
+
+    /// Reads the rootDSE on a session's idle connection if its server fails the health checks, and a test is due. A
+    /// server that is merely at its limit of connections passes, and keeps its clients. Returns false if the connection
+    /// is lost.
+    pub async fn test_failing_server_if_due(&self, own: &mut ExclusiveConnection) -> bool {
+        let targets = self.targets();
+        if !targets.begin_test(own.target(), own.address(), self.now()) {
+            return true;
+        }
+        let result = own.connection.read_root(targets.policy.connect_timeout_seconds.duration()).await;
+        if matches!(result, Ok(Some(code)) if !is_server_fault(code)) {
+            own.target().observe(own.address(), Observation::PassedTest { now: self.now() });
+        }
+        result.is_ok()
+    }
+
+    pub(super) fn record_connect_failure(&self, target: &Target, error: &CheckError) {
+        target.record_health(Err(diagnose(target, error)), &self.targets().policy.health_check);
+        target.metrics.connect_failure(error.kind());
+        tracing::debug!(upstream = %target.name, %error, "cannot connect");
+    }
+
+    /// Counts an attempt that was given up after its head start as a timeout.
+    ///
+    /// The attempt is dropped before it can time out by itself. If it did not count, a frozen primary would stay first
+    /// in the order until three health checks had failed, and every client until then would wait for the head start.
+    pub(super) fn record_overdue(&self, target: &Target, head_start: Duration) {
+        self.record_connect_failure(target, &CheckError::Connect(ConnectError::Timeout(head_start)));
+        let (targets, now) = (self.targets(), self.now());
+        let (failure, policy) = (Failure::Timeout, &targets.policy.health_check);
+        // The attempt has not tried the sick addresses, so it says nothing about them.
+        for address in target.state.addresses.listed().iter().filter(|it| it.health().sickness().is_none()) {
+            target.observe(address, Observation::Failed { failure, policy, now });
+        }
+    }
+}
