@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
-use super::paging::Paging;
+use super::link::Login;
+use super::link::paging::Paging;
 use super::sharing::{Class, is_harmless, is_listing};
-use super::state::Login;
 use super::{Next, Session};
 use crate::codec::frame::Peek;
 use crate::codec::{extended, oid};

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bindproxy_core::time::ProcessTick;
 
 use super::Session;
-use super::state::Login;
+use super::link::Login;
 use crate::codec::bind::Bind;
 use crate::codec::{code, op};
 use crate::upstream::attachment::Attachment;

@@ -3,7 +3,7 @@
 //! An anonymous session just gives its connection back, and gets another with its next request. A logged-in one can
 //! only be disconnected, because the proxy keeps no password with which to log in elsewhere.
 
-use super::state::Login;
+use super::link::Login;
 use super::{Next, Session};
 use crate::refusal::Closing;
 use crate::upstream::attachment::Attachment;

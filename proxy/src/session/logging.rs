@@ -9,7 +9,7 @@ use rand::Rng as _;
 
 use super::Session;
 use super::client_address::ClientAddress;
-use super::state::Login;
+use super::link::Login;
 use crate::access_log::record::{Connection, Ending, Identity};
 use crate::access_log::{Pending, request};
 use crate::clock::Precise;

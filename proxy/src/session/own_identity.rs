@@ -5,8 +5,8 @@
 //! run with the proxy's rights, so it is refused.
 
 use super::Session;
+use super::link::Login;
 use super::sharing::is_harmless;
-use super::state::Login;
 use crate::codec::frame::Peek;
 use crate::codec::{breadth, op};
 use crate::metrics::{Operation, RequestResult};

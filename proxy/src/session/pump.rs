@@ -11,9 +11,9 @@ use bindproxy_core::time::ProcessTick;
 use tokio::task::yield_now;
 use zeroize::Zeroize as _;
 
+use super::link::Login;
 use super::requests::Taken;
 use super::responses::PassedOn;
-use super::state::Login;
 use super::{Session, SessionStep};
 use crate::codec::frame;
 use crate::refusal::{Closing, End};

@@ -4,8 +4,9 @@ use bindproxy_core::stats::Failed;
 use bindproxy_core::time::ProcessTick;
 
 use super::bind::{BindPlan, BindReport};
+use super::link::Login;
 use super::sharing::Class;
-use super::state::{Login, Outstanding};
+use super::state::Outstanding;
 use super::write_effects::OnSuccess;
 use super::{Session, SessionStep};
 use crate::access_log::record::Ending;

@@ -10,8 +10,9 @@ use bindproxy_core::search_cache::store::COALESCE_TIMEOUT;
 use bindproxy_core::time::{ProcessTick, Tick};
 use tokio::sync::oneshot;
 
+use super::link::Login;
 use super::requests::Handled;
-use super::state::{Login, Watched};
+use super::state::Watched;
 use super::write_effects::OnSuccess;
 use super::{Next, Session, SessionStep};
 use crate::access_log::record::Ending;

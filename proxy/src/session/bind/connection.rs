@@ -6,7 +6,7 @@ use super::BindExchange;
 use crate::metrics::OwnReason;
 use crate::net::stream::Liveness;
 use crate::refusal::{ErrorAnswer, Refusal};
-use crate::session::state::Login;
+use crate::session::link::Login;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};

@@ -24,7 +24,7 @@ use self::forward::Answer;
 pub use self::plan::BindPlan;
 pub(super) use self::report::BindReport;
 use super::Session;
-use super::state::Login;
+use super::link::Login;
 use crate::access_log::record::Ending;
 use crate::codec::bind::Bind;
 use crate::codec::op;

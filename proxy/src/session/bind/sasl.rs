@@ -14,7 +14,7 @@ use crate::codec::bind_request::Authentication;
 use crate::codec::code;
 use crate::log_throttle::LogThrottle;
 use crate::metrics::{BindDecision, BindResult};
-use crate::session::state::Login;
+use crate::session::link::Login;
 use crate::upstream::pool::CheckoutError;
 
 /// The authentication choices of an NTLM login to Active Directory before the last one ([MS-ADTS] 5.1.1.1.3). Their

@@ -7,17 +7,17 @@
 
 use std::cell::Cell;
 
-use super::{Next, Session};
 use crate::net::stream::Liveness;
 use crate::refusal::{Closing, End};
+use crate::session::{Next, Session};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 
-pub(super) const LOST: Next = Next::Disconnect(End::Closed(Closing::DedicatedLost));
+pub const LOST: Next = Next::Disconnect(End::Closed(Closing::DedicatedLost));
 
 #[derive(Default)]
-pub(super) struct Dedicated {
+pub struct Dedicated {
     connection: ConnectionState,
     /// True once the client has had the answer to a bind, from the directory or from the proxy.
     client_has_bound: Cell<bool>,
@@ -37,31 +37,31 @@ enum ConnectionState {
 }
 
 impl Dedicated {
-    pub(super) fn is_opened(&self) -> bool {
+    pub fn is_opened(&self) -> bool {
         !matches!(self.connection, ConnectionState::NotOpened)
     }
 
-    pub(super) fn park(&mut self, connection: Box<ExclusiveConnection>) {
+    pub fn park(&mut self, connection: Box<ExclusiveConnection>) {
         self.connection = ConnectionState::Parked(connection);
     }
 
-    pub(super) fn note_answered_bind(&self) {
+    pub fn note_answered_bind(&self) {
         self.client_has_bound.set(true);
     }
 
-    pub(super) fn note_sent_bind(&mut self) {
+    pub fn note_sent_bind(&mut self) {
         self.connection_has_bound = true;
     }
 }
 
 impl Session {
-    pub(super) fn has_lost_dedicated(&self) -> bool {
+    pub fn has_lost_dedicated(&self) -> bool {
         let was_attached = |dedicated: &Dedicated| matches!(dedicated.connection, ConnectionState::Attached);
         self.attached.is_none() && self.dedicated.as_deref().is_some_and(was_attached)
     }
 
     /// Returns the session's connection, fit for `need`, or `None` if the session takes its connections from the pool.
-    pub(super) async fn take_dedicated(&mut self, need: Need) -> Result<Option<Attachment>, CheckoutError> {
+    pub async fn take_dedicated(&mut self, need: Need) -> Result<Option<Attachment>, CheckoutError> {
         let Some(dedicated) = self.dedicated.as_deref_mut() else { return Ok(None) };
         let worker = self.worker.clone();
         if !dedicated.is_opened() {
