@@ -69,7 +69,7 @@ impl Session {
     }
 
     fn sends_client_address(&self) -> bool {
-        let attached = self.attached.as_ref();
+        let attached = self.link.attached();
         let tells = |settings: &crate::worker::settings::Settings| {
             attached.is_some_and(|attached| settings.targets.tells_client_address(attached.target()))
         };

@@ -20,6 +20,10 @@ pub(super) struct ClientSide {
     hold: Option<Hold>,
     /// True from the end of a TLS handshake until the client sends something.
     pub(super) is_new_to_tls: bool,
+    /// True while the next request waits for the answers to earlier ones, because it needs another connection.
+    pub(super) awaits_answers: bool,
+    /// True while the client waits for its answers before it leaves its server.
+    pub(super) is_leaving_server: bool,
 }
 
 impl ClientSide {
@@ -31,6 +35,8 @@ impl ClientSide {
             outbox: Outbox::default(),
             between_messages: Vec::new(),
             hold: None,
+            awaits_answers: false,
+            is_leaving_server: false,
         }
     }
 

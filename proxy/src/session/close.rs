@@ -21,8 +21,7 @@ impl Session {
         // Free the memory now, because the client may take a while to read its last answers.
         self.client.unread = Vec::new();
         // Answers to outstanding operations must not reach the next session.
-        self.detach();
-        self.dedicated = None;
+        self.link.close(&self.worker.pool, &self.operations);
         self.large_request = None;
         end.record(&self.listener.metrics, self.client_for_refusal());
         // A client that disconnected or sent an unbind does not read any more.

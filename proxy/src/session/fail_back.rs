@@ -10,7 +10,6 @@ use bindproxy_core::time::ProcessTick;
 
 use super::Session;
 use super::link::Login;
-use crate::codec::bind::Bind;
 use crate::codec::{code, op};
 use crate::upstream::attachment::Attachment;
 use crate::worker::sessions::Phase;
@@ -50,45 +49,24 @@ impl Session {
         }
         let is_idle = matches!(self.phase(), Phase::Idle | Phase::IdleAttached | Phase::Continuing);
         let has_paused = self.handle.quiet_for(now).min(now.since(since)) >= IDLE_BEFORE_CLOSE;
-        is_idle && !self.paging.is_open() && (has_paused || now.since(since) >= MAX_WAIT_FOR_IDLE)
-    }
-
-    /// Attaches a connection to a primary that looks empty, if this bind was chosen to test it. Returns whether it was.
-    ///
-    /// A primary whose access rules hide its entries from the health check looks like an empty replica. It is skipped,
-    /// so no login could ever show that it has the data. The test is risked only with a client that needs to write, and
-    /// so cannot work at the standby anyway.
-    pub(super) async fn attach_for_canary_login(&mut self, bind: &Bind) -> bool {
-        if !self.may_be_canary() {
-            return false;
-        }
-        let Some(own) = self.worker.pool.checkout_for_canary_login(bind).await else { return false };
-        self.login = Login::Anonymous;
-        self.detach();
-        self.attached = Some(Attachment::Own(own, None));
-        true
-    }
-
-    /// A client with one connection for its whole life cannot change servers at a bind.
-    fn may_be_canary(&self) -> bool {
-        self.dedicated.is_none()
+        is_idle && !self.link.is_paging() && (has_paused || now.since(since) >= MAX_WAIT_FOR_IDLE)
     }
 
     /// Returns true if the client's next login will test a primary that looks empty.
     fn choose_as_canary(&self) -> bool {
-        let (Login::Bound(name), Some(attached)) = (&self.login, &self.attached) else { return false };
-        self.may_be_canary() && self.worker.pool.routing.choose_canary(name, attached.target())
+        let (Login::Bound(name), Some(attached)) = (self.link.login(), self.link.attached()) else { return false };
+        self.link.may_be_canary() && self.worker.pool.routing.choose_canary(name, attached.target())
     }
 
     fn may_get_better_server(&self) -> bool {
         let is_standby =
             |it: &Attachment| self.worker.with_settings(|settings| settings.targets.is_standby(it.target()));
-        self.attached.as_ref().is_some_and(is_standby) || self.has_better_server()
+        self.link.attached().is_some_and(is_standby) || self.has_better_server()
     }
 
     /// Returns true if a new connection would go to a better server than that of the session's connection.
     pub(super) fn has_better_server(&self) -> bool {
-        self.attached.as_ref().is_some_and(|attached| {
+        self.link.attached().is_some_and(|attached| {
             self.worker
                 .with_settings(|settings| settings.targets.has_better_than(attached.target(), attached.address()))
         })

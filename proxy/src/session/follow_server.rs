@@ -12,29 +12,28 @@ use crate::worker::sessions::Phase;
 
 impl Session {
     pub(super) async fn follow_server(&mut self) -> Next {
-        self.is_leaving = false;
+        self.client.is_leaving_server = false;
         if !self.test_connection().await {
             return self.lose_upstream("the directory server does not answer on an open connection");
         }
-        let can_move = self.login == Login::Anonymous && self.dedicated.is_none() && !self.is_tied_to_connection();
+        let can_move = self.link.can_move();
         match self.advice() {
             Advice::CutOff => return self.lose_upstream("the directory server answers nothing"),
             Advice::Leave => {}
-            Advice::Stay if can_move && self.has_own_connection() && self.has_better_server() => {}
+            Advice::Stay if can_move && self.link.has_own_connection() && self.has_better_server() => {}
             Advice::Stay if self.is_due_to_fail_back(self.worker.now()) && !can_move => {
                 return Next::Disconnect(Closing::FailBack.into());
             }
             Advice::Stay => return Next::Continue,
         }
         if matches!(self.phase(), Phase::Working | Phase::Stalled) {
-            self.is_leaving = true;
+            self.client.is_leaving_server = true;
             return Next::Continue;
         }
         if !can_move {
             return Next::Disconnect(Closing::ServerOutOfUse.into());
         }
-        self.detach();
-        self.last_server = None;
+        self.link.detach_and_forget_server(&self.worker.pool, &self.operations);
         Next::Continue
     }
 
@@ -45,25 +44,21 @@ impl Session {
     /// this test, they would all be disconnected from a server that works for them.
     async fn test_connection(&mut self) -> bool {
         let is_idle =
-            matches!(self.login, Login::Bound(_)) && matches!(self.phase(), Phase::Idle | Phase::IdleAttached);
+            matches!(self.link.login(), Login::Bound(_)) && matches!(self.phase(), Phase::Idle | Phase::IdleAttached);
         let is_clean =
             |attached: &Attachment| !attached.expects_strays() && !attached.is_sending() && attached.held_len() == 0;
-        if !is_idle || !self.attached.as_ref().is_some_and(is_clean) || self.large_request.is_some() {
+        if !is_idle || !self.link.attached().is_some_and(is_clean) || self.large_request.is_some() {
             return true;
         }
-        match self.attached.as_mut().and_then(Attachment::own) {
-            Some(own) => self.worker.pool.routing.test_failing_server_if_due(own).await,
+        match self.link.own() {
+            Some(own) => own.test_failing_server_if_due(&self.worker.pool.routing).await,
             None => true,
         }
     }
 
-    fn has_own_connection(&self) -> bool {
-        matches!(self.attached, Some(Attachment::Own(..)))
-    }
-
     /// Returns whether the session should leave its server. For a shared connection the group decides that.
     pub(super) fn advice(&self) -> Advice {
-        match &self.attached {
+        match self.link.attached() {
             Some(Attachment::Own(own, _)) => self.worker.pool.routing.advice(own),
             Some(Attachment::Shared(_)) | None => Advice::Stay,
         }

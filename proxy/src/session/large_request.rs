@@ -46,8 +46,11 @@ impl Session {
     /// Ready when the rest of the next request, which is `total` bytes long, may be read.
     pub(super) fn poll_room_for(&mut self, cx: &mut Context<'_>, total: usize) -> Poll<()> {
         let shared = &self.worker.shared;
-        let budget =
-            if self.is_unauthenticated() { &shared.unauthenticated_requests } else { &shared.logged_in_requests };
+        let budget = if self.link.login().is_unauthenticated() {
+            &shared.unauthenticated_requests
+        } else {
+            &shared.logged_in_requests
+        };
         let large = self.large_request.get_or_insert_with(|| {
             let room = Room::Awaited(Box::pin(budget.clone().reserve(total)));
             Box::new(LargeRequest { budget: budget.clone(), room, is_forwarded: false })
@@ -83,7 +86,7 @@ impl Session {
             return;
         }
         self.put_client_address(buffer);
-        if let Some(attached) = &mut self.attached {
+        if let Some(mut attached) = self.link.traffic() {
             attached.enqueue(std::mem::take(buffer));
         }
     }
@@ -92,7 +95,7 @@ impl Session {
     /// has to wait. Nothing behind a large request is read together with it.
     pub(super) fn is_sending_large_request(&mut self) -> bool {
         let has_arrived = self.large_request.is_some() && self.client.unread.is_empty();
-        if has_arrived && !self.attached.as_ref().is_some_and(Attachment::is_sending) {
+        if has_arrived && !self.link.attached().is_some_and(Attachment::is_sending) {
             self.large_request = None;
             return false;
         }

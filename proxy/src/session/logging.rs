@@ -31,7 +31,7 @@ impl Session {
     /// Begins the record of a request, unless it has one from an earlier pass in which it had to wait.
     #[inline(never)]
     pub(super) fn begin_record(&mut self, message: &[u8], peek: &Peek, began: Precise) {
-        let Self { logging, address, listener, login, worker, client, .. } = self;
+        let Self { logging, address, listener, link, worker, client, .. } = self;
         let has_tls = (!matches!(client.transport, Transport::Unix(_))).then(|| client.transport.is_tls());
         let logging = logging.get_or_insert_with(|| {
             let connection = Arc::new(Connection {
@@ -57,7 +57,7 @@ impl Session {
                 logging.last_bind = identity;
                 logged.contains(&AuditOperation::Logins).then(|| (logging.last_bind.clone(), request))
             } else {
-                let identity = logging.identity(login);
+                let identity = logging.identity(link.login());
                 request::of_operation(message, peek, &identity, logged).map(|request| (identity, request))
             }
         });
@@ -74,7 +74,7 @@ impl Session {
     /// Notes that the current request goes to the attached server.
     pub(super) fn record_upstream(&mut self) {
         if let Some(logging) = &mut self.logging
-            && let (Some(record), Some(attached)) = (&mut logging.current, &self.attached)
+            && let (Some(record), Some(attached)) = (&mut logging.current, self.link.attached())
         {
             record.set_upstream(attached.target().name.clone());
         }
@@ -116,7 +116,7 @@ impl Logging {
         match login {
             Login::Anonymous | Login::SaslUnderWay => Identity::Anonymous,
             Login::Bound(name) | Login::Restricted(name) => request::named(name),
-            Login::Unattached(_) | Login::Opaque | Login::OpaqueMaybeWrapped => self.last_bind.clone(),
+            Login::Unattached(_) | Login::Opaque { .. } | Login::OpaqueMaybeWrapped { .. } => self.last_bind.clone(),
         }
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! A pass over the two sockets ([`pump`]) moves requests ([`requests`]) and answers ([`responses`]). Work that has to
 //! wait is a [`SessionStep`] with a module of its own: a bind ([`bind`]), StartTLS ([`start_tls`]), getting an upstream
-//! connection ([`attach`]), a SASL security layer ([`tunnel`]), closing ([`close`]).
+//! connection ([`attach`]), a SASL security layer ([`tunnel`]), closing ([`close`]). Only its [`UpstreamLink`] changes
+//! the login and the upstream connection.
 
 pub mod attach;
 pub mod bind;
@@ -39,9 +40,7 @@ use self::bind::{BindExchange, BindPlan};
 use self::client_address::ClientAddress;
 use self::client_side::ClientSide;
 use self::large_request::LargeRequest;
-use self::link::Login;
-use self::link::dedicated::{self, Dedicated};
-use self::link::paging::Paging;
+use self::link::UpstreamLink;
 use self::logging::Logging;
 use self::searches::Searches;
 use self::sharing::Class;
@@ -51,10 +50,8 @@ use crate::access_log::record::Ending;
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::net::stream::Transport;
-use crate::refusal::{Client, End, ErrorAnswer, Refusal};
+use crate::refusal::{Client, Closing, End, ErrorAnswer, Refusal};
 use crate::session::listener::ListenerContext;
-use crate::upstream::attachment::Attachment;
-use crate::upstream::server::TargetState;
 use crate::worker::Worker;
 use crate::worker::sessions::{Command, SessionHandle};
 
@@ -69,32 +66,12 @@ pub struct Session {
     /// `None` for a client of a unix socket.
     address: Option<ClientAddress>,
     client: ClientSide,
-    login: Login,
-    /// True if the last bind that only the directory understands was a successful SASL bind with a mechanism other than
-    /// ANONYMOUS.
-    has_sasl_name: bool,
     searches: Searches,
     operations: Operations,
     transactions: Transactions,
-    /// The upstream connection that the session uses now: one of its own, or those that it shares with other sessions.
-    attached: Option<Attachment>,
-    /// `None` if the session takes its connections from the pool.
-    dedicated: Option<Box<Dedicated>>,
-    /// The server of the connection that the session gave up last.
-    last_server: Option<Arc<TargetState>>,
-    paging: Paging,
+    link: UpstreamLink,
     large_request: Option<Box<LargeRequest>>,
     logging: Option<Box<Logging>>,
-    /// True once the client has paged, read slowly or needed a connection of its own. It would hold others up on a
-    /// shared connection, so when connections run short, other sessions are asked to share first.
-    shares_last: bool,
-    /// True once the client has sent a write. An anonymous session then stays off shared connections: they may lead to
-    /// a replica that does not have the write yet.
-    has_written: bool,
-    /// True while the next request waits for the answers to earlier ones, because it needs another connection.
-    awaits_answers: bool,
-    /// True while the session waits for its answers before it leaves its server.
-    is_leaving: bool,
 }
 
 /// Work that a pass over the sockets cannot do without waiting.
@@ -148,21 +125,12 @@ impl Session {
             source: address.as_ref().map_or_else(Source::local, |client| client.address().into()),
             address,
             client: ClientSide::new(client),
-            login: Login::Anonymous,
-            has_sasl_name: false,
             searches: Searches::default(),
             operations: Operations::default(),
             transactions: Transactions::default(),
-            attached: None,
-            dedicated: (!reuses).then(Box::default),
-            last_server: None,
-            paging: Paging::default(),
+            link: UpstreamLink::new(reuses),
             large_request: None,
             logging: None,
-            shares_last: false,
-            has_written: false,
-            awaits_answers: false,
-            is_leaving: false,
         })
     }
 
@@ -223,6 +191,10 @@ impl Session {
             SessionStep::UpstreamLost(detail) => self.lose_upstream(&detail),
             SessionStep::Commanded(command) => self.obey(command).await,
         };
-        if matches!(next, Next::Continue) && self.has_lost_dedicated() { dedicated::LOST } else { next }
+        if matches!(next, Next::Continue) && self.link.has_lost_dedicated() {
+            Next::Disconnect(Closing::DedicatedLost.into())
+        } else {
+            next
+        }
     }
 }

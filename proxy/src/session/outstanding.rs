@@ -31,13 +31,13 @@ impl Session {
             Ok(None) => {}
             Ok(Some(SessionStep::UpstreamLost(detail))) => match self.lose_upstream(&detail) {
                 // A bound session can continue here, because the waiting bind gives it a new identity.
-                Next::Continue | Next::Disconnect(_) => self.attached = None,
+                Next::Continue | Next::Disconnect(_) => self.link.drop_connection(),
                 end @ Next::End(_) => return end,
             },
             Ok(Some(_)) => return Next::End(End::Client),
             Err(_) => {
                 for operation in self.operations.take_all() {
-                    if let Some(attached) = &mut self.attached {
+                    if let Some(mut attached) = self.link.traffic() {
                         attached.abandon(operation.message_id);
                     }
                 }
@@ -47,7 +47,7 @@ impl Session {
                 }
                 let flushed = poll_fn(|cx| self.poll_flush_upstream(cx));
                 if !matches!(tokio::time::timeout(OUTSTANDING_GRACE, flushed).await, Ok(Ok(()))) {
-                    self.attached = None;
+                    self.link.drop_connection();
                 }
             }
         }
@@ -63,7 +63,7 @@ impl Session {
                 if self.client.queue().len() > READ_BYTES {
                     ready!(self.poll_flush_client(cx))?;
                 }
-                let Some(attached) = self.attached.as_mut().filter(|attached| attached.is_mid_message()) else {
+                let Some(mut attached) = self.link.traffic().filter(|attached| attached.is_mid_message()) else {
                     self.client.end_message();
                     return Poll::Ready(Ok(()));
                 };

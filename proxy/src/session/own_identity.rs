@@ -5,7 +5,6 @@
 //! run with the proxy's rights, so it is refused.
 
 use super::Session;
-use super::link::Login;
 use super::sharing::is_harmless;
 use crate::codec::frame::Peek;
 use crate::codec::{breadth, op};
@@ -15,8 +14,8 @@ use crate::refusal::Refusal;
 impl Session {
     /// Refuses the request if it might run with the proxy's own identity. Returns whether it was refused.
     pub(super) fn refuse_as_own_identity(&mut self, request: &[u8], peek: &Peek) -> bool {
-        let Some(target) = self.attached.as_ref().map(|attached| attached.target()) else { return false };
-        if !target.hides_login() || self.has_name() || reads_root_dse(request, peek) {
+        let Some(target) = self.link.attached().map(|attached| attached.target()) else { return false };
+        if !target.hides_login() || self.link.login().has_name() || reads_root_dse(request, peek) {
             return false;
         }
         if !self.worker.with_settings(|settings| settings.targets.refuses_anonymous(target)) {
@@ -25,15 +24,6 @@ impl Session {
         self.answer_with_error(peek, Refusal::OwnIdentity);
         self.worker.shared.metrics.request(Operation::from_tag(peek.op), RequestResult::Other);
         true
-    }
-
-    /// Returns true if the directory has accepted a login that cannot be an anonymous one.
-    fn has_name(&self) -> bool {
-        match &self.login {
-            Login::Bound(name) | Login::Restricted(name) => !name.trim_ascii().is_empty(),
-            Login::Opaque | Login::OpaqueMaybeWrapped => self.has_sasl_name,
-            Login::Anonymous | Login::Unattached(_) | Login::SaslUnderWay => false,
-        }
     }
 }
 

@@ -45,7 +45,7 @@ impl Session {
             {
                 return Poll::Ready(SessionStep::Closed(End::Client));
             }
-            if self.attached.is_some()
+            if self.link.attached().is_some()
                 && let Poll::Ready(Err(detail)) = self.poll_flush_upstream(cx)
             {
                 return Poll::Ready(SessionStep::UpstreamLost(detail));
@@ -63,7 +63,7 @@ impl Session {
             if self.is_large_request_overdue(cx) {
                 return Poll::Ready(SessionStep::Commanded(Command::CloseUnfinished));
             }
-            self.free_paging_place();
+            self.link.free_paging_place();
             if answers + requests == 0 {
                 break;
             }
@@ -79,19 +79,19 @@ impl Session {
         }
         let phase = self.phase();
         if phase == Phase::Stalled {
-            self.share_last();
+            self.link.share_last();
         }
-        self.handle.note_own_connection(matches!(self.attached, Some(Attachment::Own(..))));
+        self.handle.note_own_connection(self.link.has_own_connection());
         if worker.is_draining() && !matches!(phase, Phase::Working | Phase::Stalled) {
             return Poll::Ready(SessionStep::Commanded(Command::Drain));
         }
-        if self.is_leaving && !matches!(phase, Phase::Working | Phase::Stalled) {
+        if self.client.is_leaving_server && !matches!(phase, Phase::Working | Phase::Stalled) {
             return Poll::Ready(SessionStep::Commanded(Command::FollowServer));
         }
         if self.is_due_to_detach(cx, phase) {
             return Poll::Ready(SessionStep::Commanded(Command::Detach));
         }
-        if let Some(Attachment::Own(_, Some(membership))) = &self.attached {
+        if let Some(Attachment::Own(_, Some(membership))) = self.link.attached() {
             membership.keeps_connection(cx);
         }
         self.handle.sleep(phase, self.operations.oldest_extended(), cx.waker());
@@ -99,16 +99,18 @@ impl Session {
     }
 
     pub(super) fn phase(&self) -> Phase {
-        match &self.attached {
+        match self.link.attached() {
             // A client that does not read its answers is stalled, even if operations are outstanding.
             _ if self.client.is_stalled() => Phase::Stalled,
-            _ if self.operations.are_all_endless() && !self.is_mid_message() => Phase::Listening,
+            _ if self.operations.are_all_endless() && !self.link.is_mid_message() => Phase::Listening,
             // The start of a request does not count as outstanding, so a client that never completes it is idle.
             _ if self.is_answering() => Phase::Working,
-            Some(_) if self.login == Login::SaslUnderWay => Phase::Exchanging,
-            Some(_) if self.login == Login::Anonymous && self.is_tied_to_connection() => Phase::Continuing,
-            Some(_) if self.login == Login::Anonymous => Phase::IdleAttached,
-            Some(_) if self.could_share().is_some_and(Membership::can_do_without_connection) => Phase::IdleAttached,
+            Some(_) if *self.link.login() == Login::SaslUnderWay => Phase::Exchanging,
+            Some(_) if self.link.login().is_anonymous() && self.link.is_tied_to_connection() => Phase::Continuing,
+            Some(_) if self.link.login().is_anonymous() => Phase::IdleAttached,
+            Some(_) if self.link.could_share().is_some_and(Membership::can_do_without_connection) => {
+                Phase::IdleAttached
+            }
             Some(_) | None => Phase::Idle,
         }
     }
@@ -119,8 +121,8 @@ impl Session {
         if self.client.is_stalled() {
             return Poll::Pending;
         }
-        let is_unauthenticated = self.is_unauthenticated();
-        let Some(attached) = &mut self.attached else { return Poll::Pending };
+        let is_unauthenticated = self.link.login().is_unauthenticated();
+        let Some(mut attached) = self.link.traffic() else { return Poll::Pending };
         let end = if is_unauthenticated {
             // A client without a login may make the proxy buffer only about one read buffer in all. Answers that its
             // socket does not accept are buffered too, so read only as much as its buffered requests leave.
@@ -165,11 +167,11 @@ impl Session {
     fn poll_requests(&mut self, cx: &mut Context<'_>, scratch: &mut Scratch) -> Poll<Result<usize, SessionStep>> {
         // Nothing more is read from a client that does not read its answers, or while the directory does not read the
         // client's requests.
-        self.awaits_answers &= self.is_answering();
+        self.client.awaits_answers &= self.is_answering();
         let blocked = self.is_sending_large_request()
-            || self.awaits_answers
+            || self.client.awaits_answers
             || self.client.is_stalled()
-            || self.attached.as_ref().is_some_and(|attached| attached.queued_len() > 0);
+            || self.link.attached().is_some_and(|attached| attached.queued_len() > 0);
         if blocked || self.worker.with_settings(|settings| self.operations.len() >= settings.max_pipelined) {
             // The rest of a request may have arrived already, so its deadline must not apply.
             self.handle.stop_awaiting_rest();
@@ -195,7 +197,9 @@ impl Session {
                 ready!(self.poll_room_for(cx, total));
                 READ_BYTES.min(total - self.client.unread.len())
             }
-            None if self.is_unauthenticated() => READ_BYTES.saturating_sub(self.client.unread.len()).max(1),
+            None if self.link.login().is_unauthenticated() => {
+                READ_BYTES.saturating_sub(self.client.unread.len()).max(1)
+            }
             None => READ_BYTES,
         };
         let received = match self.client.transport.poll_receive(cx, &mut read[..room]) {
@@ -283,8 +287,8 @@ impl Session {
         to_client: &[u8],
         to_upstream: &[u8],
     ) -> Result<(), SessionStep> {
-        let lost = match &mut self.attached {
-            Some(attached) if !to_upstream.is_empty() => attached.send(cx, to_upstream).err(),
+        let lost = match self.link.traffic() {
+            Some(mut attached) if !to_upstream.is_empty() => attached.send(cx, to_upstream).err(),
             Some(_) | None => None,
         };
         self.client.send(cx, to_client);
@@ -309,7 +313,7 @@ impl Session {
 
     /// Ready when the directory's socket has accepted everything.
     pub(super) fn poll_flush_upstream(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), String>> {
-        let Some(attached) = &mut self.attached else { return Poll::Ready(Ok(())) };
+        let Some(mut attached) = self.link.traffic() else { return Poll::Ready(Ok(())) };
         attached.poll_flush(cx).map_err(|error| error.to_string())
     }
 
@@ -318,12 +322,12 @@ impl Session {
         match command {
             // The cookie of a paged search is unknown on any other connection. 389 DS would take the next page for the
             // last one, and a sync job would delete the entries that it has not got.
-            Command::Detach if self.phase() == Phase::Continuing && self.paging.is_open() => {
+            Command::Detach if self.phase() == Phase::Continuing && self.link.is_paging() => {
                 Next::Disconnect(Closing::PagePause.into())
             }
             Command::Detach => {
                 if matches!(self.phase(), Phase::IdleAttached | Phase::Continuing) {
-                    self.detach_or_share();
+                    self.link.detach_or_share(&self.worker.pool, &self.operations);
                 }
                 Next::Continue
             }

@@ -15,12 +15,11 @@ use crate::codec::bind::Bind;
 use crate::codec::element::ElementError;
 use crate::codec::extended::{self, ExtendedRequest};
 use crate::codec::frame::{self, FrameError, Peek};
-use crate::codec::{bind_request, edit, element, endless, modify, oid, op, transaction};
+use crate::codec::{bind_request, element, endless, modify, oid, op, transaction};
 use crate::gate::PasswordChange;
 use crate::metrics::{BindDecision, BindResult, Operation, RequestResult, UpstreamResult};
 use crate::net::proxy_protocol;
 use crate::refusal::{Closing, End, Refusal};
-use crate::upstream::attachment::Attachment;
 
 #[derive(Debug)]
 pub(super) struct Taken {
@@ -56,11 +55,6 @@ const MAX_UNAUTHENTICATED_MESSAGE_BYTES: usize = 256 * 1024;
 const MAX_OWN_ANSWER_BYTES: usize = 4 * 1024;
 
 impl Session {
-    /// Returns whether the client is not logged in. Less memory is spent on such a client.
-    pub(super) fn is_unauthenticated(&self) -> bool {
-        matches!(self.login, Login::Anonymous | Login::SaslUnderWay)
-    }
-
     /// Processes as many complete requests in `bytes` as possible without waiting. Appends the proxy's own answers to
     /// `to_client`, and requests for the directory to `to_upstream`.
     pub(super) fn take_requests(&mut self, bytes: &[u8], to_client: &mut Vec<u8>, to_upstream: &mut Vec<u8>) -> Taken {
@@ -72,8 +66,11 @@ impl Session {
         });
         // A session goes on noting its binds when a reload turns the log off, because the next may turn it on again.
         let is_recorded = has_access_log || self.logging.is_some();
-        let limit =
-            if self.is_unauthenticated() { configured.min(MAX_UNAUTHENTICATED_MESSAGE_BYTES) } else { configured };
+        let limit = if self.link.login().is_unauthenticated() {
+            configured.min(MAX_UNAUTHENTICATED_MESSAGE_BYTES)
+        } else {
+            configured
+        };
         let mut at = 0;
         let mut saw_bind = false;
         while self.operations.len() < max_pipelined && to_client.len() < MAX_OWN_ANSWER_BYTES {
@@ -82,7 +79,9 @@ impl Session {
                 Ok(None) => break,
                 Ok(Some(peek)) if rest.len() < peek.total => break,
                 Ok(Some(peek)) => peek,
-                Err(FrameError::NotASequence { .. }) if self.login == Login::OpaqueMaybeWrapped => {
+                Err(FrameError::NotASequence { .. })
+                    if matches!(self.link.login(), Login::OpaqueMaybeWrapped { .. }) =>
+                {
                     return Taken { bytes: at, step: Some(SessionStep::Tunnel), saw_bind };
                 }
                 Err(FrameError::TooLong { total, limit: _ }) => {
@@ -93,11 +92,7 @@ impl Session {
                 }
                 Err(error) => return Taken { bytes: at, step: Some(malformed(rest, error.to_string())), saw_bind },
             };
-            if self.login == Login::OpaqueMaybeWrapped {
-                // There is no security layer. A wrapped message would begin with 0x00, because it starts with its
-                // length, which is under 16 MiB (RFC 4422 section 3.7).
-                self.login = Login::Opaque;
-            }
+            self.link.note_unwrapped_request();
             saw_bind |= peek.op == op::BIND_REQUEST;
             if is_recorded {
                 self.begin_record(&rest[..peek.total], &peek, began);
@@ -235,11 +230,7 @@ impl Session {
         let target = element::take(&mut body).ok().and_then(|abandon| element::integer(abandon.body).ok());
         let Some(target) = target.map(i32::cast_unsigned) else { return };
         // An abandon gets no answer, and has no effect on a bind or an answered operation (RFC 4511 section 4.11).
-        if self.operations.abandon(target, peek.message_id)
-            && let Some(attached) = &mut self.attached
-        {
-            self.paging.abandon(target);
-            attached.expect_strays();
+        if self.operations.abandon(target, peek.message_id) && self.link.note_abandoned(target) {
             to_upstream.extend_from_slice(request);
         }
     }
@@ -252,13 +243,13 @@ impl Session {
             oid::START_TLS => Handled::Ends(SessionStep::StartTls { message_id: peek.message_id }),
             oid::PASSWORD_MODIFY => {
                 let user = extended::password_modify_user(value).map(Box::from);
-                let user = user.or_else(|| match &self.login {
+                let user = user.or_else(|| match self.link.login() {
                     Login::Bound(name) | Login::Restricted(name) => Some(name.clone()),
                     Login::Anonymous
                     | Login::Unattached(_)
                     | Login::SaslUnderWay
-                    | Login::Opaque
-                    | Login::OpaqueMaybeWrapped => None,
+                    | Login::Opaque { .. }
+                    | Login::OpaqueMaybeWrapped { .. } => None,
                 });
                 let new = extended::password_modify_new(value);
                 let on_success = user.map_or(OnSuccess::Nothing, |user| self.password_set(&user, new));
@@ -313,7 +304,7 @@ impl Session {
     ) -> Handled {
         self.searches.has_sent_stateful_extended = true;
         let handled = self.forward(request, peek, on_success, now, to_upstream);
-        if let Some(attached) = &mut self.attached {
+        if let Some(mut attached) = self.link.traffic() {
             attached.taint();
         }
         handled
@@ -328,10 +319,12 @@ impl Session {
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
         let class = Class::of(request, peek);
-        if self.should_return_connection_for_probe(now) || !self.is_attached_for(request, peek, class) {
+        if self.should_return_connection_for_probe(now)
+            || !self.link.is_attached_for(&self.worker, request, peek, class)
+        {
             // The session cannot leave a shared connection while the directory answers on it.
-            self.awaits_answers = self.attached.is_some() && self.is_answering();
-            return if self.awaits_answers {
+            self.client.awaits_answers = self.link.attached().is_some() && self.is_answering();
+            return if self.client.awaits_answers {
                 Handled::Waits
             } else {
                 Handled::Needs(SessionStep::Attach(*peek, class))
@@ -340,18 +333,8 @@ impl Session {
         if self.refuse_as_own_identity(request, peek) {
             return Handled::Done;
         }
-        if class != Class::Shared {
-            self.share_last();
-            if edit::has_control(request, peek, oid::PAGED_RESULTS) {
-                self.paging.request(request, peek, matches!(self.attached, Some(Attachment::Shared(_))));
-            }
-        }
-        self.has_written |=
-            matches!(peek.op, op::ADD_REQUEST | op::MODIFY_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST);
+        self.link.note_forwarded(request, peek, class);
         on_success.sent();
-        if let Some(attached) = &mut self.attached {
-            attached.note_forwarded(peek.message_id);
-        }
         self.operations.start(Outstanding {
             message_id: peek.message_id,
             request: peek.op,
@@ -379,7 +362,7 @@ impl Session {
         for operation in self.operations.take_overdue_extended(deadline) {
             let message_id = operation.message_id;
             self.answer_between_messages(&self.give_up(operation, Refusal::TimedOut));
-            if let Some(attached) = &mut self.attached {
+            if let Some(mut attached) = self.link.traffic() {
                 attached.abandon(message_id);
                 attached.target().metrics.request(Operation::Extended, UpstreamResult::Timeout);
                 self.worker.shared.metrics.request(Operation::Extended, RequestResult::Error);

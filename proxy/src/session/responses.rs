@@ -12,7 +12,6 @@ use crate::codec::frame::{self, Peek};
 use crate::codec::{extended, oid, op, result};
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
 use crate::refusal::ErrorAnswer;
-use crate::upstream::attachment::Attachment;
 
 /// Size limit of an answer that is held back until it is complete, because its result code matters, as that of a
 /// password change does. If a longer answer arrives in parts, its code may be unreadable, and it then counts as a
@@ -32,7 +31,7 @@ impl Session {
         let mut lost = None;
         while at < bytes.len() && lost.is_none() {
             self.insert_own_answers(&bytes[..at], &mut pass_from, to_client);
-            let Some(attached) = &mut self.attached else { break };
+            let Some(mut attached) = self.link.traffic() else { break };
             if attached.is_mid_message() {
                 let piece = &bytes[at..at + attached.take_streamed(bytes.len() - at)];
                 self.operations.fetches().for_each(|fetch| fetch.add_rest(piece));
@@ -56,12 +55,12 @@ impl Session {
             match self.take_answer(message, &peek, now, &mut tally) {
                 Passing::Pass => {
                     at += message.len();
-                    if !whole && let Some(attached) = &mut self.attached {
+                    if !whole && let Some(mut attached) = self.link.traffic() {
                         attached.stream(peek.total - message.len());
                     }
                 }
                 Passing::Hold => {
-                    if let Some(attached) = &mut self.attached {
+                    if let Some(mut attached) = self.link.traffic() {
                         attached.hold_back(rest);
                     }
                     break;
@@ -86,26 +85,21 @@ impl Session {
 
     /// Inserts the proxy's own waiting answers into the stream, if it is between two messages of the directory.
     fn insert_own_answers(&mut self, passed: &[u8], pass_from: &mut usize, to_client: &mut Vec<u8>) {
-        if !self.client.between_messages.is_empty() && !self.is_mid_message() {
+        if !self.client.between_messages.is_empty() && !self.link.is_mid_message() {
             to_client.extend_from_slice(&passed[*pass_from..]);
             to_client.extend(std::mem::take(&mut self.client.between_messages));
             *pass_from = passed.len();
         }
     }
 
-    /// Returns whether the client has only a part of the directory's last message.
-    pub(super) fn is_mid_message(&self) -> bool {
-        self.attached.as_ref().is_some_and(Attachment::is_mid_message)
-    }
-
     /// Returns whether the directory still owes the client an answer, or the rest of one.
     pub(super) fn is_answering(&self) -> bool {
-        !self.operations.is_empty() || self.is_mid_message()
+        !self.operations.is_empty() || self.link.is_mid_message()
     }
 
     /// Sends an answer of the proxy's own, but never inside a message of the directory.
     pub(super) fn answer_between_messages(&mut self, answer: &[u8]) {
-        let queue = if self.is_mid_message() { &mut self.client.between_messages } else { self.client.queue() };
+        let queue = if self.link.is_mid_message() { &mut self.client.between_messages } else { self.client.queue() };
         queue.extend_from_slice(answer);
     }
 
@@ -127,7 +121,7 @@ impl Session {
     fn count_tally(&mut self, Tally { key, count }: Tally) {
         let Some(AnswerKey { request, code, taken }) = key else { return };
         let kind = Operation::from_tag(request);
-        if let Some(attached) = &mut self.attached {
+        if let Some(mut attached) = self.link.traffic() {
             let result = code.map_or(UpstreamResult::Other, UpstreamResult::from_code);
             attached.target().metrics.answered(kind, result, taken, count);
             if let Some(code @ 1..) = code {
@@ -156,7 +150,7 @@ impl Session {
             }
         }
         let Some(operation) = self.operations.find_mut(peek.message_id) else {
-            let Some(attached) = &mut self.attached else { return Passing::Drop };
+            let Some(mut attached) = self.link.traffic() else { return Passing::Drop };
             if attached.expects_strays() {
                 // It may be a late answer to an abandoned operation, and the client expects those.
                 return Passing::Pass;
@@ -171,14 +165,14 @@ impl Session {
             }
             return Passing::Pass;
         }
-        let is_page = self.paging.awaits(peek.message_id);
+        let is_page = self.link.awaits_page(peek.message_id);
         let matters = is_page || !matches!(operation.on_success, OnSuccess::Nothing) || operation.observers.is_some();
         if matters && message.len() < peek.total && peek.total <= MAX_HELD_ANSWER_BYTES {
             return Passing::Hold;
         }
         let Some(operation) = self.operations.finish(peek.message_id) else { return Passing::Pass };
         if is_page {
-            self.note_page(message, peek, now);
+            self.link.note_page(message, peek, now);
         }
         let code = result::code_of(message, peek);
         self.tally(tally, AnswerKey { request: operation.request, code, taken: now.since(operation.since) });

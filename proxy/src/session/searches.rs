@@ -101,14 +101,14 @@ impl Session {
 
     /// Returns the identity under which the search cache stores and finds this session's answers.
     fn identity(&self) -> Identity<'_> {
-        match &self.login {
+        match self.link.login() {
             // After a failed bind or one of LDAPv2, the connection may answer unlike other anonymous ones.
-            Login::Anonymous if self.attached.as_ref().is_none_or(Attachment::is_anonymous) => Identity::Anonymous,
+            Login::Anonymous if self.link.attached().is_none_or(Attachment::is_anonymous) => Identity::Anonymous,
             Login::Bound(name) if !self.searches.login_is_unchecked => {
                 // Active Directory fixes a connection's rights at its login. After Alice is removed from a group, her
                 // old connection still sees what the group may see, and must not fill the cache for her new logins.
                 let fixes_rights = |attached: &Attachment| attached.target().state.root_dse.may_be_active_directory();
-                if self.attached.as_ref().is_none_or(fixes_rights) {
+                if self.link.attached().is_none_or(fixes_rights) {
                     Identity::BoundAt(name, self.searches.logged_in)
                 } else {
                     Identity::Bound(name)
@@ -119,14 +119,14 @@ impl Session {
             | Login::Restricted(_)
             | Login::Unattached(_)
             | Login::SaslUnderWay
-            | Login::Opaque
-            | Login::OpaqueMaybeWrapped => Identity::Uncertain,
+            | Login::Opaque { .. }
+            | Login::OpaqueMaybeWrapped { .. } => Identity::Uncertain,
         }
     }
 
     fn may_use_cache(&self, message_id: u32) -> bool {
         !self.searches.has_sent_stateful_extended
-            && !self.is_mid_message()
+            && !self.link.is_mid_message()
             && !self.operations.has_write()
             && !self.operations.is_ambiguous(message_id)
     }
@@ -177,7 +177,7 @@ impl Session {
     ) {
         match watched {
             // An empty replica finds nobody. If its answer were cached, clients of healthy servers would get it too.
-            Watched::Search(_) if self.attached.as_ref().is_some_and(|it| it.address().lacks_entries()) => {}
+            Watched::Search(_) if self.link.attached().is_some_and(|it| it.address().lacks_entries()) => {}
             Watched::Search(fetch) => fetch.finish(answer, peek, self.worker.shared.gate.time().of(now)),
             Watched::Write(write) => {
                 if write.finish(result::code_of(answer, peek).filter(|_| op::response_to(request) == Some(peek.op))) {

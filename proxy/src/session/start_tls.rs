@@ -31,7 +31,7 @@ impl Session {
             return Next::Disconnect(Closing::PipelinedAfterStartTls.into());
         }
         // slapd and 389 DS end a login when TLS starts, and Samba keeps it. RFC 4513 section 3.2 allows both.
-        if !self.attached.as_ref().is_some_and(|attached| attached.target().state.root_dse.may_be_active_directory()) {
+        if !self.link.attached().is_some_and(|attached| attached.target().state.root_dse.may_be_active_directory()) {
             self.become_anonymous();
         }
         let answer = build::extended_response(message_id, code::SUCCESS, "", Some(oid::START_TLS));

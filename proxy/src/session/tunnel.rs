@@ -7,12 +7,10 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
+use super::link::OwnConnection;
 use super::{Next, Session};
-use crate::net::stream::Liveness;
 use crate::net::tunnel::{Broken, Tunnel};
 use crate::refusal::{Closing, End};
-use crate::upstream::attachment::Attachment;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::health::advice::Advice;
 use crate::worker::sessions::{Command, Phase};
 
@@ -23,8 +21,7 @@ const LOST: End = End::Closed(Closing::LoginLost);
 impl Session {
     /// Transfers bytes in both directions until one side finishes or a command ends the session.
     pub(super) async fn tunnel(&mut self) -> Next {
-        let from_directory =
-            self.attached.as_mut().and_then(Attachment::own).map(ExclusiveConnection::take_held).unwrap_or_default();
+        let from_directory = self.link.own().map(OwnConnection::take_held).unwrap_or_default();
         let mut tunnel = Tunnel::beginning_with(std::mem::take(&mut self.client.unread), from_directory);
         let mut announced = ProcessTick(0);
         self.handle.note_own_connection(true);
@@ -62,17 +59,17 @@ impl Session {
             return Poll::Ready(Ok(command));
         }
         self.announce_sealed(announced);
-        let Some(attached) = &mut self.attached else { return Poll::Ready(Err(LOST)) };
+        let Some(mut attached) = self.link.traffic() else { return Poll::Ready(Err(LOST)) };
         // Messages from before the security layer may still wait for the sockets.
         let client_is_ready = self.client.poll_flush(cx).map_err(|_| End::Client)?.is_ready();
         let directory_is_ready = attached.poll_flush(cx).map_err(|_| LOST)?.is_ready();
         if client_is_ready && directory_is_ready {
             let buffer = &mut self.worker.scratch.borrow_mut().read;
-            let Some(own) = attached.own() else { return Poll::Ready(Err(LOST)) };
-            if own.transport().liveness() == Liveness::Readable {
+            let Some(mut own) = self.link.own() else { return Poll::Ready(Err(LOST)) };
+            if own.is_readable() {
                 own.address().note_received(self.worker.now());
             }
-            let transferred = tunnel.transfer(cx, &mut self.client.transport, own.transport(), buffer);
+            let transferred = own.transfer(cx, tunnel, &mut self.client.transport, buffer);
             let transferred = transferred.map_err(|broken| match broken {
                 Broken::Client(error) => End::of_read(&error),
                 Broken::Server => LOST,

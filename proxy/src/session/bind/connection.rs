@@ -1,19 +1,14 @@
-//! Finds the connection on which a bind is sent, and keeps it afterwards if the client has logged in on it.
+//! Finds the connection on which a bind is sent.
 
 use std::sync::Arc;
 
 use super::BindExchange;
-use crate::metrics::OwnReason;
 use crate::net::stream::Liveness;
 use crate::refusal::{ErrorAnswer, Refusal};
-use crate::session::link::Login;
+use crate::session::link::{Login, OwnConnection};
 use crate::upstream::attachment::Attachment;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::select::affinity::NameHash;
-use crate::upstream::server::addresses::Address;
-use crate::upstream::server::session_slots::HeldByClients;
-use crate::upstream::shared::membership::Membership;
 
 impl BindExchange<'_> {
     /// Returns a connection on which the bind may be sent. `simple` says what to ask the pool for if it is a simple
@@ -21,35 +16,29 @@ impl BindExchange<'_> {
     pub(super) async fn attach(
         &mut self,
         simple: fn(Option<NameHash>) -> Need,
-    ) -> Result<&mut ExclusiveConnection, ErrorAnswer> {
-        let worker = self.session.worker.clone();
+    ) -> Result<OwnConnection<'_>, ErrorAnswer> {
         self.leave_unfit_connection()?;
         if !self.continues_login()
-            && let Some(attached) = self.session.attached.as_mut().and_then(Attachment::own)
-            && !worker.pool.is_alive(attached).await
+            && let Some(mut own) = self.session.link.own()
+            && !own.is_alive(&self.session.worker.pool).await
         {
-            self.session.attached = None;
-            self.session.login = Login::Anonymous;
+            self.session.link.drop_connection();
+            self.session.become_anonymous();
         }
-        if self.session.attached.is_none() {
+        if self.session.link.attached().is_none() {
             let need = match self.need() {
                 Need::SimpleBind(name) if self.needs_new_connection => Need::SecondTry(name),
                 Need::SimpleBind(name) => simple(name),
                 other => other,
             };
-            if let Some(avoided) = worker.pool.routing.address_to_avoid(self.request) {
-                Box::pin(self.attach_avoiding(&avoided, need)).await;
+            if let Some(avoided) = self.session.worker.pool.routing.address_to_avoid(self.request) {
+                Box::pin(self.session.link.attach_avoiding(&self.session.worker.pool, &avoided, need)).await;
             }
-            if self.session.attached.is_none() {
-                self.session.attached = Some(match self.session.take_dedicated(need).await? {
-                    Some(dedicated) => dedicated,
-                    None => {
-                        Attachment::Own(worker.pool.checkout(need, self.session.last_server.as_deref()).await?, None)
-                    }
-                });
+            if self.session.link.attached().is_none() {
+                self.session.link.attach_for_bind(&self.session.worker, need).await?;
             }
         }
-        self.session.attached.as_mut().and_then(Attachment::own).ok_or_else(|| CheckoutError::Unavailable.into())
+        self.session.link.own().ok_or_else(|| CheckoutError::Unavailable.into())
     }
 
     /// Lets the bind, and the reads of its account, go on new connections. A session keeps one with an unfinished paged
@@ -57,35 +46,15 @@ impl BindExchange<'_> {
     #[cold]
     pub(super) fn insist_on_new_connection(&mut self) {
         self.needs_new_connection = true;
-        self.session.declare_server_state();
-        if !self.session.attached.as_ref().is_some_and(Attachment::has_server_side_state) {
-            self.session.become_anonymous();
-            self.session.detach();
-        }
-    }
-
-    /// Takes a connection to another address than `avoided`, at which this login has failed before. If it succeeds
-    /// there, the first server was at fault. Does nothing if there is no other, or if the session already has its
-    /// dedicated connection.
-    async fn attach_avoiding(&mut self, avoided: &Arc<Address>, need: Need) {
-        let pool = &self.session.worker.pool;
-        match &mut self.session.dedicated {
-            None => {
-                self.session.attached =
-                    pool.checkout_avoiding(avoided, need).await.map(|own| Attachment::Own(own, None))
-            }
-            Some(dedicated) if dedicated.is_opened() => {}
-            Some(dedicated) => {
-                if let Some(own) = pool.checkout_avoiding(avoided, Need::Dedicated(need.name())).await {
-                    dedicated.park(own);
-                }
-            }
+        self.session.link.declare_server_state(&self.session.operations);
+        if !self.session.link.attached().is_some_and(Attachment::has_server_side_state) {
+            self.session.link.log_out_and_detach(&self.session.worker.pool, &self.session.operations);
         }
     }
 
     /// Returns true if the bind would be sent on the connection that the session has.
     pub(super) fn has_connection(&self) -> bool {
-        let Some(Attachment::Own(own, _)) = &self.session.attached else { return false };
+        let Some(Attachment::Own(own, _)) = self.session.link.attached() else { return false };
         own.is_clean()
             && match self.session.worker.pool.routing.address_to_avoid(self.request) {
                 Some(avoided) => !Arc::ptr_eq(own.address(), &avoided) && own.address().is_healthy(),
@@ -101,16 +70,19 @@ impl BindExchange<'_> {
     /// All steps of a SASL or NTLM login must use the same connection.
     fn continues_login(&self) -> bool {
         !self.request.is_simple()
-            && matches!(self.session.login, Login::SaslUnderWay | Login::Opaque | Login::OpaqueMaybeWrapped)
+            && matches!(
+                self.session.link.login(),
+                Login::SaslUnderWay | Login::Opaque { .. } | Login::OpaqueMaybeWrapped { .. }
+            )
     }
 
     /// Gives the attached connection up if the bind must not be sent on it.
     fn leave_unfit_connection(&mut self) -> Result<(), ErrorAnswer> {
-        self.session.declare_server_state();
-        if self.session.dedicated.is_some() {
-            self.session.detach();
+        self.session.link.declare_server_state(&self.session.operations);
+        if self.session.link.is_dedicated() {
+            self.session.link.detach(&self.session.worker.pool, &self.session.operations);
         }
-        let Some(attached) = &self.session.attached else { return Ok(()) };
+        let Some(attached) = self.session.link.attached() else { return Ok(()) };
         let continues = self.continues_login();
         // No bind is sent on a connection that others use.
         let is_fit = continues || self.has_connection();
@@ -122,8 +94,8 @@ impl BindExchange<'_> {
             Liveness::Closed => true,
         };
         if gone {
-            self.session.attached = None;
-            if continues && self.session.login == Login::SaslUnderWay {
+            self.session.link.drop_connection();
+            if continues && *self.session.link.login() == Login::SaslUnderWay {
                 return Err(Refusal::ConnectionLost.into());
             }
         } else if !is_fit {
@@ -131,39 +103,7 @@ impl BindExchange<'_> {
             // operations, one of which could pass for the answer to the bind. It may have carried a bind of version 2,
             // after which 389 DS refuses the controls of the next. Or the failures of this name are counted at another
             // server.
-            self.session.login = Login::Anonymous;
-            self.session.detach();
-        }
-        Ok(())
-    }
-
-    /// Keeps the connection if the client has logged in on it.
-    ///
-    /// After a bind, an anonymous session keeps no connection: the one that carried the bind may still have an earlier
-    /// identity. The pool makes it anonymous before it is checked out for anything but a simple bind.
-    ///
-    /// # Errors
-    /// The login has no connection, because the next bind of another client needs it.
-    pub(super) async fn keep_or_detach(&mut self, membership: Option<Membership>) -> Result<(), HeldByClients> {
-        let worker = self.session.worker.clone();
-        let never_shares = match self.session.login {
-            Login::Anonymous => {
-                self.session.detach();
-                return Ok(());
-            }
-            Login::Restricted(_) => Some(OwnReason::Restricted),
-            Login::Opaque | Login::OpaqueMaybeWrapped => Some(OwnReason::Sasl),
-            Login::Bound(_) | Login::Unattached(_) | Login::SaslUnderWay => None,
-        };
-        if let Some(reason) = never_shares {
-            worker.shared.metrics.sharing.own_connection(reason);
-        }
-        if let Some(Attachment::Own(own, _)) = self.session.attached.take() {
-            self.session.last_server = Some(own.target().state.clone());
-            self.session.attached = Some(worker.groups.keep(own, membership).await?);
-            if self.session.shares_last {
-                self.session.share_last();
-            }
+            self.session.link.log_out_and_detach(&self.session.worker.pool, &self.session.operations);
         }
         Ok(())
     }

@@ -125,8 +125,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         }
         // Give the connection back before waiting. Otherwise the binds that wait for the lock could hold all
         // connections, and the bind that has the lock would get none.
-        session.become_anonymous();
-        session.detach();
+        session.link.log_out_and_detach(&session.worker.pool, &session.operations);
         if !after.is_zero() {
             tokio::time::sleep(after).await;
         }
@@ -206,7 +205,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         if cache.was_right(self.attempt.flow.credential()) {
             worker.pool.routing.report_good_password_refused(target, address, request, cache.distrusts(&target.name));
             // Behind a load balancer, this connection may lead to an empty machine that no new one would reach.
-            if let Some(attached) = &mut self.exchange.session.attached {
+            if let Some(mut attached) = self.exchange.session.link.traffic() {
                 attached.taint();
             }
         }

@@ -8,7 +8,6 @@ use super::BindExchange;
 use crate::codec::{code, edit};
 use crate::metrics::{Operation, UpstreamResult};
 use crate::refusal::{ErrorAnswer, Refusal};
-use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::{ExchangeError, PolicyControl};
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::routing::bind_report::BindOutcome;
@@ -44,16 +43,14 @@ impl BindExchange<'_> {
         let serial = worker.groups.next_serial();
         // Boxed, because these rare steps would enlarge the state of every login.
         let is_canary = worker.pool.routing.has_server_that_looks_empty()
-            && Box::pin(self.session.attach_for_canary_login(bind)).await;
+            && Box::pin(self.session.link.attach_for_canary_login(&worker.pool, &self.session.operations, bind)).await;
         if !is_canary {
             self.attach(Need::SimpleBind).await?;
         }
-        if let Some(dedicated) = &mut self.session.dedicated {
-            dedicated.note_sent_bind();
-        }
+        self.session.link.note_sent_bind();
         self.session.record_upstream();
         let addressed = self.session.bind_with_client_address(bind);
-        let Some(attached) = self.session.attached.as_mut().and_then(Attachment::own) else {
+        let Some(mut attached) = self.session.link.own() else {
             return Err(CheckoutError::Unavailable.into());
         };
         let bind = addressed.as_ref().unwrap_or(bind);
@@ -67,7 +64,8 @@ impl BindExchange<'_> {
             exchanged.as_ref().ok().and_then(|(message, answer)| Verdict::from_response(message, answer).ok());
         let result = exchanged.as_ref().map(|_| verdict.as_ref());
         let outcome = BindOutcome { bind, result, answers_before, adds_password_policy: adds };
-        worker.pool.routing.report_bind(attached, &outcome, |verdict| worker.shared.gate.cache().has_rule_for(verdict));
+        let has_rule = |verdict: &Verdict| worker.shared.gate.cache().has_rule_for(verdict);
+        worker.pool.routing.report_bind(&attached, &outcome, has_rule);
         let metrics = &attached.target().metrics;
         match exchanged {
             Ok((message, answer)) => {
@@ -86,9 +84,9 @@ impl BindExchange<'_> {
                 // This bind tested a server that looks empty. If it really is, it refuses right passwords too. So the
                 // client gets `unavailable` (52) and tries again, and no failure is remembered.
                 if is_canary
-                    && !Box::pin(worker.pool.routing.finish_canary_login(attached, bind, refused_at.is_none())).await
+                    && !Box::pin(attached.finish_canary_login(&worker.pool.routing, bind, refused_at.is_none())).await
                 {
-                    self.session.attached = None;
+                    self.session.link.drop_connection();
                     return Err(Refusal::CanaryLoginFailed.into());
                 }
                 Ok(Answer { message: stripped.unwrap_or(message), verdict, upstream, refused_at, serial })
@@ -102,7 +100,7 @@ impl BindExchange<'_> {
                 };
                 metrics.request(Operation::Bind, result);
                 tracing::debug!(upstream = %attached.target().name, %error, "bind got no answer; it is not retried");
-                (self.session.attached, self.session.last_server) = (None, None);
+                self.session.link.drop_and_forget_server();
                 Err(refusal.into())
             }
         }

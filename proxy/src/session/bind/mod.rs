@@ -73,7 +73,7 @@ impl<'a> BindExchange<'a> {
     async fn ask_directory(&mut self) -> Result<Answer, ErrorAnswer> {
         self.session.note_bind_for_searches();
         let answer = self.send().await?;
-        self.session.login = Login::after(self.request, answer.verdict.as_ref());
+        self.session.link.conclude_simple_bind(self.request, answer.verdict.as_ref());
         self.session.record_ending(Ending::Directory(answer.verdict.as_ref().map(Verdict::code)));
         self.report().answered_by_directory(self.request, &answer);
         Ok(answer)
@@ -81,11 +81,10 @@ impl<'a> BindExchange<'a> {
 
     /// Gives the client the directory's answer.
     async fn pass_answer(&mut self, answer: Answer) {
-        let has_logged_in = matches!(self.session.login, Login::Bound(_));
+        let has_logged_in = matches!(self.session.link.login(), Login::Bound(_));
         let membership = has_logged_in.then(|| self.session.worker.groups.admit(self.request, answer.serial)).flatten();
-        if let Err(held) = self.keep_or_detach(membership).await {
-            self.session.login = Login::Unattached(held);
-        }
+        // It can fail only after a SASL or NTLM bind.
+        let _ = self.session.link.keep_or_detach(&self.session.worker, &self.session.operations, membership).await;
         self.session.client.queue().extend_from_slice(&answer.message);
     }
 

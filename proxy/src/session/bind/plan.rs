@@ -13,6 +13,7 @@ use crate::config::CacheMode;
 use crate::gate::{Attempt, Lookup, Presented, Step};
 use crate::refusal::Refusal;
 use crate::session::Session;
+use crate::session::link::Layer;
 
 pub enum BindPlan {
     /// The same wrong password for this name was rejected before.
@@ -28,15 +29,6 @@ pub enum BindPlan {
     ForwardOpaque(Layer),
     /// Answer with an error, without asking the directory.
     Refuse(Refusal),
-}
-
-/// Tells whether the bind may install a SASL security layer on the connection (RFC 4513 section 5.2.1.5).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Layer {
-    /// The mechanism has no security layer.
-    Never,
-    /// The client's next byte shows whether there is one.
-    Possible,
 }
 
 impl std::fmt::Debug for BindPlan {

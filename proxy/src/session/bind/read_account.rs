@@ -11,6 +11,7 @@ use bindproxy_process::environment;
 
 use super::BindExchange;
 use crate::refusal::ErrorAnswer;
+use crate::session::link::OwnConnection;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
 use crate::upstream::connection::exclusive::ExclusiveConnection;
@@ -94,7 +95,7 @@ impl BindExchange<'_> {
     /// Tells the reader what a failure has shown about the clock of the server that has just answered.
     pub(super) fn measure_clock(&self, sample: ClockSample) {
         let reader = self.session.worker.with_settings(|settings| settings.targets.reader.clone());
-        if let Some((reader, attached)) = reader.zip(self.session.attached.as_ref()) {
+        if let Some((reader, attached)) = reader.zip(self.session.link.attached()) {
             reader.measure_clock(&attached.target().name, sample);
         }
     }
@@ -103,7 +104,7 @@ impl BindExchange<'_> {
     /// session's own still has the client's last login, so a read on it would first need another round trip for the
     /// reader's bind.
     fn leave_slower_connection(&mut self) {
-        if matches!(&self.session.attached, Some(Attachment::Own(own, _)) if self.session.worker.pool.reads_faster_than(own))
+        if matches!(self.session.link.attached(), Some(Attachment::Own(own, _)) if self.session.worker.pool.reads_faster_than(own))
         {
             self.session.prepare_to_wait();
         }
@@ -119,28 +120,28 @@ impl BindExchange<'_> {
         failed_probe: Option<FailedProbe>,
     ) -> Result<(Arc<str>, ProbedRead), ErrorAnswer> {
         let bind = self.request;
-        let (worker, is_dedicated) = (self.session.worker.clone(), self.session.dedicated.is_some());
+        let (worker, is_dedicated) = (self.session.worker.clone(), self.session.link.is_dedicated());
         let is_other = |own: &ExclusiveConnection| refused_at.is_some_and(|it| !Arc::ptr_eq(it, own.address()));
         if refused_at.is_none() && !is_dedicated {
             self.leave_slower_connection();
         }
         // After a refusal, stay on the connection that carried the bind. That very refusal may have made the server
         // sick, and `attach` would then choose another one, which cannot say why the bind was refused.
-        let has_refusing_connection =
-            matches!(&self.session.attached, Some(Attachment::Own(own, _)) if refused_at.is_some() && own.is_clean());
+        let has_refusing_connection = refused_at.is_some()
+            && matches!(self.session.link.attached(), Some(Attachment::Own(own, _)) if own.is_clean());
         if !has_refusing_connection {
             self.attach(Need::Read).await?;
         }
-        let attached = self.session.attached.as_mut().and_then(Attachment::own).ok_or(CheckoutError::Unavailable)?;
+        let mut attached = self.session.link.own().ok_or(CheckoutError::Unavailable)?;
         let server = attached.target().name.clone();
-        if is_other(attached) {
+        if is_other(&attached) {
             return Ok((server, Ok(Err(ReadError::OtherServer))));
         }
-        let read_on = async |own: &mut ExclusiveConnection| {
+        let read_on = async |own: &mut OwnConnection<'_>| {
             if let Some(failed) = &failed_probe {
                 worker.pool.note_replacement(failed, own);
             }
-            worker.pool.read_account(own, reader, bind.name(), limit).await
+            own.read_account(&worker.pool, reader, bind.name(), limit).await
         };
         let is_broken = |read: &ProbedRead| matches!(read, Err(_) | Ok(Err(ReadError::Exchange(_))));
         if is_dedicated {
@@ -149,16 +150,20 @@ impl BindExchange<'_> {
             let Some(mut other) = worker.pool.checkout_for_reading(attached.target(), limit).await else {
                 return Ok((server, Ok(Err(ReadError::Busy))));
             };
-            let read = if is_other(&other) { Ok(Err(ReadError::OtherServer)) } else { read_on(&mut other).await };
+            let read = if is_other(&other) {
+                Ok(Err(ReadError::OtherServer))
+            } else {
+                read_on(&mut other.as_mut().into()).await
+            };
             if !is_broken(&read) {
                 worker.pool.give_back(*other);
             }
             return Ok((server, read));
         }
         if refused_at.is_none() {
-            worker.pool.replace_reader(attached);
+            worker.pool.replace_reader(&attached);
         }
-        let read = read_on(attached).await;
+        let read = read_on(&mut attached).await;
         // Report a failed read like a failed bind. The soft lockout sends no bind after it, so a broken server would
         // otherwise never see a bind fail, and would keep its clients.
         match read {
@@ -171,7 +176,7 @@ impl BindExchange<'_> {
             Ok(_) | Err(_) => {}
         }
         if is_broken(&read) {
-            self.session.attached = None;
+            self.session.link.drop_connection();
         }
         Ok((server, read))
     }

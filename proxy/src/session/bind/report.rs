@@ -31,9 +31,7 @@ impl<'a> BindReport<'a> {
     /// Counts an answered bind. The metrics include it in the requests, so it must not be counted there again.
     pub(in crate::session) fn count(self, decision: BindDecision, result: BindResult) {
         self.session.worker.shared.metrics.bind(decision, result);
-        if let Some(dedicated) = &self.session.dedicated {
-            dedicated.note_answered_bind();
-        }
+        self.session.link.note_answered_bind();
     }
 
     /// Counts a bind that was refused here, from the cache or by holding it back.

@@ -7,19 +7,12 @@ use std::time::Duration;
 use bindproxy_core::store::Verdict;
 
 use super::BindExchange;
-use super::plan::Layer;
 use crate::access_log::record::Ending;
-use crate::codec::bind::{Bind, Method};
-use crate::codec::bind_request::Authentication;
 use crate::codec::code;
 use crate::log_throttle::LogThrottle;
 use crate::metrics::{BindDecision, BindResult};
-use crate::session::link::Login;
+use crate::session::link::{Layer, Login};
 use crate::upstream::pool::CheckoutError;
-
-/// The authentication choices of an NTLM login to Active Directory before the last one ([MS-ADTS] 5.1.1.1.3). Their
-/// success does not log the client in.
-const NTLM_BEGINS: [u8; 2] = [0x89, 0x8A];
 
 impl BindExchange<'_> {
     /// Forwards one step of a login.
@@ -34,23 +27,12 @@ impl BindExchange<'_> {
         if result == Some(code::UNWILLING_TO_PERFORM) && layer == Layer::Possible && is_within_tls {
             self.log_sealing_within_tls();
         }
-        let begins_ntlm = matches!(bind.method(), Method::Other(tag) if NTLM_BEGINS.contains(&tag));
-        self.session.has_sasl_name = result == Some(code::SUCCESS) && is_sasl_with_identity(bind);
-        self.session.login = match (result, layer) {
-            (Some(code::SASL_BIND_IN_PROGRESS), _) => Login::SaslUnderWay,
-            (Some(code::SUCCESS), _) if begins_ntlm => Login::SaslUnderWay,
-            (Some(code::SUCCESS) | None, Layer::Never) => Login::Opaque,
-            (Some(code::SUCCESS) | None, Layer::Possible) => Login::OpaqueMaybeWrapped,
-            (Some(_), _) => Login::Anonymous,
-        };
-        let continues = self.session.login == Login::SaslUnderWay;
+        self.session.link.conclude_opaque_bind(bind, result, layer);
+        let continues = *self.session.link.login() == Login::SaslUnderWay;
         self.session.record_ending(if continues { Ending::LoginContinues(result) } else { Ending::Directory(result) });
-        if let Err(held) = self.keep_or_detach(None).await {
-            if self.session.login != Login::Opaque {
-                // The next step, or the security layer, needs this very connection.
-                return self.answer_unavailable(CheckoutError::from(held));
-            }
-            self.session.login = Login::Unattached(held);
+        if let Err(held) = self.session.link.keep_or_detach(&self.session.worker, &self.session.operations, None).await
+        {
+            return self.answer_unavailable(CheckoutError::from(held));
         }
         let outcome = if result == Some(code::SUCCESS) { BindResult::Success } else { BindResult::Other };
         self.report().count(BindDecision::Sasl, outcome);
@@ -67,12 +49,5 @@ impl BindExchange<'_> {
                  the upstream's TLS, so leave such clients at the domain controllers"
             );
         }
-    }
-}
-
-fn is_sasl_with_identity(bind: &Bind) -> bool {
-    match bind.parsed().map(|parsed| parsed.authentication) {
-        Some(Authentication::Sasl { mechanism }) => !mechanism.eq_ignore_ascii_case(b"ANONYMOUS"),
-        Some(Authentication::Simple(_) | Authentication::Other(_)) | None => false,
     }
 }

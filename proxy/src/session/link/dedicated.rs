@@ -7,17 +7,15 @@
 
 use std::cell::Cell;
 
+use super::UpstreamLink;
 use crate::net::stream::Liveness;
-use crate::refusal::{Closing, End};
-use crate::session::{Next, Session};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
-
-pub const LOST: Next = Next::Disconnect(End::Closed(Closing::DedicatedLost));
+use crate::worker::Worker;
 
 #[derive(Default)]
-pub struct Dedicated {
+pub(super) struct Dedicated {
     connection: ConnectionState,
     /// True once the client has had the answer to a bind, from the directory or from the proxy.
     client_has_bound: Cell<bool>,
@@ -37,37 +35,20 @@ enum ConnectionState {
 }
 
 impl Dedicated {
-    pub fn is_opened(&self) -> bool {
+    pub(super) fn is_opened(&self) -> bool {
         !matches!(self.connection, ConnectionState::NotOpened)
     }
 
-    pub fn park(&mut self, connection: Box<ExclusiveConnection>) {
+    pub(super) fn park(&mut self, connection: Box<ExclusiveConnection>) {
         self.connection = ConnectionState::Parked(connection);
     }
 
-    pub fn note_answered_bind(&self) {
-        self.client_has_bound.set(true);
-    }
-
-    pub fn note_sent_bind(&mut self) {
-        self.connection_has_bound = true;
-    }
-}
-
-impl Session {
-    pub fn has_lost_dedicated(&self) -> bool {
-        let was_attached = |dedicated: &Dedicated| matches!(dedicated.connection, ConnectionState::Attached);
-        self.attached.is_none() && self.dedicated.as_deref().is_some_and(was_attached)
-    }
-
-    /// Returns the session's connection, fit for `need`, or `None` if the session takes its connections from the pool.
-    pub async fn take_dedicated(&mut self, need: Need) -> Result<Option<Attachment>, CheckoutError> {
-        let Some(dedicated) = self.dedicated.as_deref_mut() else { return Ok(None) };
-        let worker = self.worker.clone();
-        if !dedicated.is_opened() {
-            dedicated.park(worker.pool.checkout(Need::Dedicated(need.name()), None).await?);
+    /// Returns the session's connection, fit for `need`.
+    pub(super) async fn attach(&mut self, worker: &Worker, need: Need) -> Result<Attachment, CheckoutError> {
+        if !self.is_opened() {
+            self.park(worker.pool.checkout(Need::Dedicated(need.name()), None).await?);
         }
-        let ConnectionState::Parked(mut own) = std::mem::replace(&mut dedicated.connection, ConnectionState::Attached)
+        let ConnectionState::Parked(mut own) = std::mem::replace(&mut self.connection, ConnectionState::Attached)
         else {
             return Err(CheckoutError::Unavailable);
         };
@@ -77,14 +58,41 @@ impl Session {
         let needs_anonymous = need == Need::Anonymous && !own.is_anonymous();
         // If the proxy has answered the client's first bind itself, the gateway has seen none, and would let the
         // client's second bind pass as the first. So an anonymous bind is sent in place of the first.
-        if needs_anonymous || dedicated.client_has_bound.get() && !dedicated.connection_has_bound {
-            dedicated.note_sent_bind();
+        if needs_anonymous || self.client_has_bound.get() && !self.connection_has_bound {
+            self.connection_has_bound = true;
             let limit = worker.with_settings(|settings| settings.request_timeout);
             match own.become_anonymous(limit).await {
                 Ok(is_anonymous) if is_anonymous || need != Need::Anonymous => {}
                 Ok(_) | Err(_) => return Err(CheckoutError::Unavailable),
             }
         }
-        Ok(Some(Attachment::Own(own, None)))
+        Ok(Attachment::Own(own, None))
+    }
+}
+
+impl UpstreamLink {
+    #[inline]
+    pub fn is_dedicated(&self) -> bool {
+        self.dedicated.is_some()
+    }
+
+    #[inline]
+    pub fn note_sent_bind(&mut self) {
+        if let Some(dedicated) = &mut self.dedicated {
+            dedicated.connection_has_bound = true;
+        }
+    }
+
+    #[inline]
+    pub fn note_answered_bind(&self) {
+        if let Some(dedicated) = &self.dedicated {
+            dedicated.client_has_bound.set(true);
+        }
+    }
+
+    #[inline]
+    pub fn has_lost_dedicated(&self) -> bool {
+        let was_attached = |dedicated: &Dedicated| matches!(dedicated.connection, ConnectionState::Attached);
+        self.attached.is_none() && self.dedicated.as_deref().is_some_and(was_attached)
     }
 }

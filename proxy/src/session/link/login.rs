@@ -3,8 +3,13 @@
 use bindproxy_core::store::Verdict;
 
 use crate::codec::bind::{Bind, Method};
+use crate::codec::bind_request::Authentication;
 use crate::codec::code;
 use crate::upstream::server::session_slots::HeldByClients;
+
+/// The authentication choices of an NTLM login to Active Directory before the last one ([MS-ADTS] 5.1.1.1.3). Their
+/// success does not log the client in.
+const NTLM_BEGINS: [u8; 2] = [0x89, 0x8A];
 
 /// The identity of the client at the directory (RFC 4513 section 4). Every login except [`Login::Anonymous`] and
 /// [`Login::Unattached`] belongs to the attached upstream connection and ends with it.
@@ -23,15 +28,25 @@ pub enum Login {
     /// Between two steps of a SASL exchange (RFC 4513 section 5.2) or of an NTLM login.
     SaslUnderWay,
     /// Bound by SASL or by an authentication choice that the proxy does not know. Only the directory knows the name.
-    Opaque,
+    /// `has_name` is true after a successful SASL bind with a mechanism other than ANONYMOUS.
+    Opaque { has_name: bool },
     /// Like [`Login::Opaque`], but a security layer may have been agreed. The proxy cannot read the negotiation, so it
     /// finds out from the first byte that the client sends next.
-    OpaqueMaybeWrapped,
+    OpaqueMaybeWrapped { has_name: bool },
+}
+
+/// Tells whether the bind may install a SASL security layer on the connection (RFC 4513 section 5.2.1.5).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Layer {
+    /// The mechanism has no security layer.
+    Never,
+    /// The client's next byte shows whether there is one.
+    Possible,
 }
 
 impl Login {
     /// Returns the login after a simple bind. A failed one makes the session anonymous (RFC 4511 section 4.2.1).
-    pub fn after(bind: &Bind, verdict: Option<&Verdict>) -> Self {
+    pub(super) fn after_simple(bind: &Bind, verdict: Option<&Verdict>) -> Self {
         let success = verdict.filter(|verdict| verdict.code() == code::SUCCESS && bind.method() == Method::Password);
         let Some(verdict) = success else { return Self::Anonymous };
         let must_change = verdict.password_policy_error().is_some() || verdict.has_password_expired_control();
@@ -40,6 +55,47 @@ impl Login {
         } else {
             Self::Bound(bind.name().into())
         }
+    }
+
+    /// Returns the login after one step of a bind that only the directory understands. `result` is `None` if the answer
+    /// is unreadable.
+    pub(super) fn after_opaque(bind: &Bind, result: Option<u32>, layer: Layer) -> Self {
+        let begins_ntlm = matches!(bind.method(), Method::Other(tag) if NTLM_BEGINS.contains(&tag));
+        let has_name = result == Some(code::SUCCESS) && is_sasl_with_identity(bind);
+        match (result, layer) {
+            (Some(code::SASL_BIND_IN_PROGRESS), _) => Self::SaslUnderWay,
+            (Some(code::SUCCESS), _) if begins_ntlm => Self::SaslUnderWay,
+            (Some(code::SUCCESS) | None, Layer::Never) => Self::Opaque { has_name },
+            (Some(code::SUCCESS) | None, Layer::Possible) => Self::OpaqueMaybeWrapped { has_name },
+            (Some(_), _) => Self::Anonymous,
+        }
+    }
+
+    /// Returns true if the directory has accepted a login that cannot be an anonymous one.
+    pub fn has_name(&self) -> bool {
+        match self {
+            Self::Bound(name) | Self::Restricted(name) => !name.trim_ascii().is_empty(),
+            Self::Opaque { has_name } | Self::OpaqueMaybeWrapped { has_name } => *has_name,
+            Self::Anonymous | Self::Unattached(_) | Self::SaslUnderWay => false,
+        }
+    }
+
+    /// Returns whether the client is not logged in. Less memory is spent on such a client.
+    #[inline]
+    pub fn is_unauthenticated(&self) -> bool {
+        matches!(self, Self::Anonymous | Self::SaslUnderWay)
+    }
+
+    #[inline]
+    pub fn is_anonymous(&self) -> bool {
+        matches!(self, Self::Anonymous)
+    }
+}
+
+fn is_sasl_with_identity(bind: &Bind) -> bool {
+    match bind.parsed().map(|parsed| parsed.authentication) {
+        Some(Authentication::Sasl { mechanism }) => !mechanism.eq_ignore_ascii_case(b"ANONYMOUS"),
+        Some(Authentication::Simple(_) | Authentication::Other(_)) | None => false,
     }
 }
 
@@ -52,8 +108,8 @@ impl std::fmt::Debug for Login {
             Self::Restricted(_) => "Restricted",
             Self::Unattached(_) => "Unattached",
             Self::SaslUnderWay => "SaslUnderWay",
-            Self::Opaque => "Opaque",
-            Self::OpaqueMaybeWrapped => "OpaqueMaybeWrapped",
+            Self::Opaque { .. } => "Opaque",
+            Self::OpaqueMaybeWrapped { .. } => "OpaqueMaybeWrapped",
         })
     }
 }

@@ -1,7 +1,91 @@
-//! A session's login and its upstream connection.
+//! A session's login and its upstream connection, which must agree whenever a request is forwarded.
+//!
+//! If Alice's session got a connection on which Bob is still logged in, her search would run with his rights. So only
+//! this folder can change either of them. It gets connections for binds ([`bind`]) and for other requests
+//! ([`attach`]), and gives them up ([`release`]). The rest of the session uses them through [`handles`].
 
-pub mod dedicated;
+mod attach;
+mod bind;
+mod dedicated;
+mod handles;
 mod login;
-pub mod paging;
+mod paging;
+mod release;
+mod requests;
 
-pub use self::login::Login;
+use std::sync::Arc;
+
+pub use self::attach::AttachError;
+use self::dedicated::Dedicated;
+pub use self::handles::OwnConnection;
+pub use self::login::{Layer, Login};
+use self::paging::Paging;
+use crate::upstream::attachment::Attachment;
+use crate::upstream::server::TargetState;
+
+/// Who a client is at the directory, on which connection, and what ties it to that connection.
+pub struct UpstreamLink {
+    login: Login,
+    /// The upstream connection that the session uses now: one of its own, or those that it shares with other sessions.
+    attached: Option<Attachment>,
+    /// `None` if the session takes its connections from the pool.
+    dedicated: Option<Box<Dedicated>>,
+    /// The server of the connection that the session gave up last.
+    last_server: Option<Arc<TargetState>>,
+    paging: Paging,
+    /// True once the client has paged, read slowly or needed a connection of its own. It would hold others up on a
+    /// shared connection, so when connections run short, other sessions are asked to share first.
+    shares_last: bool,
+    /// True once the client has sent a write. An anonymous session then stays off shared connections: they may lead to
+    /// a replica that does not have the write yet.
+    has_written: bool,
+}
+
+impl UpstreamLink {
+    /// Creates the link of an anonymous session that has no connection yet.
+    #[inline]
+    pub fn new(reuses_connections: bool) -> Self {
+        Self {
+            login: Login::Anonymous,
+            attached: None,
+            dedicated: (!reuses_connections).then(Box::default),
+            last_server: None,
+            paging: Paging::default(),
+            shares_last: false,
+            has_written: false,
+        }
+    }
+
+    #[inline]
+    pub fn login(&self) -> &Login {
+        &self.login
+    }
+
+    #[inline]
+    pub fn attached(&self) -> Option<&Attachment> {
+        self.attached.as_ref()
+    }
+
+    #[inline]
+    pub fn has_own_connection(&self) -> bool {
+        matches!(self.attached, Some(Attachment::Own(..)))
+    }
+
+    /// Returns whether the client has only a part of the directory's last message.
+    #[inline]
+    pub fn is_mid_message(&self) -> bool {
+        self.attached.as_ref().is_some_and(Attachment::is_mid_message)
+    }
+
+    /// Returns whether the session's next request may depend on state that the directory keeps on the present
+    /// connection, such as the cookie of a paged search.
+    #[inline]
+    pub fn is_tied_to_connection(&self) -> bool {
+        self.paging.is_open() || self.attached.as_ref().is_some_and(Attachment::has_server_side_state)
+    }
+
+    /// Returns whether the session can change its connection without losing a login or anything else.
+    pub fn can_move(&self) -> bool {
+        self.login.is_anonymous() && self.dedicated.is_none() && !self.is_tied_to_connection()
+    }
+}

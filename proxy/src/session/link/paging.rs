@@ -13,7 +13,7 @@ const MAX_KEPT_REQUEST_BYTES: usize = 16 * 1024;
 
 /// Boxed, because most sessions never page.
 #[derive(Debug, Default)]
-pub struct Paging(Option<Box<Searches>>);
+pub(super) struct Paging(Option<Box<Searches>>);
 
 #[derive(Debug, Default)]
 struct Searches {
@@ -41,16 +41,16 @@ struct Search {
 }
 
 impl Paging {
-    pub fn is_open(&self) -> bool {
+    pub(super) fn is_open(&self) -> bool {
         self.0.as_ref().is_some_and(|searches| !searches.requested.is_empty() || !searches.open.is_empty())
     }
 
     /// Returns whether the directory has ended every search with its last page.
-    pub fn is_finished(&self) -> bool {
+    pub(super) fn is_finished(&self) -> bool {
         !self.is_open() && self.0.as_ref().is_none_or(|searches| !searches.has_lost_track)
     }
 
-    pub fn awaits(&self, message_id: u32) -> bool {
+    pub(super) fn awaits(&self, message_id: u32) -> bool {
         self.0.as_ref().is_some_and(|searches| searches.requested.iter().any(|page| page.peek.message_id == message_id))
     }
 
@@ -58,11 +58,11 @@ impl Paging {
     ///
     /// The cookies of 389 DS are just 0, 1, 2 and so on. On a shared connection, a client that sent an old or invented
     /// cookie could get the next page of another client's search.
-    pub fn allows(&self, request: &[u8], peek: &Peek) -> bool {
+    pub(super) fn allows(&self, request: &[u8], peek: &Peek) -> bool {
         paged::cookie(request, peek).is_ok_and(|cookie| cookie.is_empty() || self.index_of(cookie).is_some())
     }
 
-    pub fn request(&mut self, request: &[u8], peek: &Peek, is_shared: bool) {
+    pub(super) fn request(&mut self, request: &[u8], peek: &Peek, is_shared: bool) {
         let kept = (is_shared && request.len() <= MAX_KEPT_REQUEST_BYTES).then(|| request.into());
         self.searches().requested.push(Page { peek: *peek, request: kept });
         if let Ok(cookie @ [_, ..]) = paged::cookie(request, peek)
@@ -73,7 +73,7 @@ impl Paging {
     }
 
     /// Records the result of a page.
-    pub fn answer(&mut self, answer: &[u8], peek: &Peek) {
+    pub(super) fn answer(&mut self, answer: &[u8], peek: &Peek) {
         let page = self.take_page(peek.message_id);
         let searches = self.searches();
         match paged::cookie(answer, peek).ok() {
@@ -90,14 +90,14 @@ impl Paging {
     }
 
     /// Stops waiting for a page.
-    pub fn abandon(&mut self, message_id: u32) {
+    pub(super) fn abandon(&mut self, message_id: u32) {
         if self.take_page(message_id).is_some() {
             self.searches().has_lost_track = true;
         }
     }
 
     /// Returns the requests that end the open searches on a shared connection.
-    pub fn endings(&self) -> Vec<Vec<u8>> {
+    pub(super) fn endings(&self) -> Vec<Vec<u8>> {
         self.0.iter().flat_map(|searches| &searches.open).filter_map(|search| search.ending.clone()).collect()
     }
 

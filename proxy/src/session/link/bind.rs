@@ -1,0 +1,128 @@
+//! Gets a session the connection for a bind, and gives it the login that follows from the directory's answer.
+//!
+//! Between the two, the connection may have any identity. That is safe because a session forwards nothing else during a
+//! bind, and a bind that gets no answer ends in [`UpstreamLink::become_anonymous`].
+
+use std::sync::Arc;
+
+use bindproxy_core::store::Verdict;
+
+use super::UpstreamLink;
+use super::login::{Layer, Login};
+use crate::codec::bind::Bind;
+use crate::metrics::OwnReason;
+use crate::session::state::Operations;
+use crate::upstream::attachment::Attachment;
+use crate::upstream::pool::{CheckoutError, Need, Pool};
+use crate::upstream::server::addresses::Address;
+use crate::upstream::server::session_slots::HeldByClients;
+use crate::upstream::shared::membership::Membership;
+use crate::worker::Worker;
+
+impl UpstreamLink {
+    /// Attaches a connection for the bind of a session that has none.
+    pub async fn attach_for_bind(&mut self, worker: &Worker, need: Need) -> Result<(), CheckoutError> {
+        self.attached = Some(match &mut self.dedicated {
+            Some(dedicated) => dedicated.attach(worker, need).await?,
+            None => Attachment::Own(worker.pool.checkout(need, self.last_server.as_deref()).await?, None),
+        });
+        Ok(())
+    }
+
+    /// Takes a connection to another address than `avoided`, at which this login has failed before. If it succeeds
+    /// there, the first server was at fault. Does nothing if there is no other, or if the session already has its
+    /// dedicated connection.
+    pub async fn attach_avoiding(&mut self, pool: &Pool, avoided: &Arc<Address>, need: Need) {
+        match &mut self.dedicated {
+            None => self.attached = pool.checkout_avoiding(avoided, need).await.map(|own| Attachment::Own(own, None)),
+            Some(dedicated) if dedicated.is_opened() => {}
+            Some(dedicated) => {
+                if let Some(own) = pool.checkout_avoiding(avoided, Need::Dedicated(need.name())).await {
+                    dedicated.park(own);
+                }
+            }
+        }
+    }
+
+    /// Attaches a connection to a primary that looks empty, if this bind was chosen to test it. Returns whether it was.
+    ///
+    /// A primary whose access rules hide its entries from the health check looks like an empty replica. It is skipped,
+    /// so no login could ever show that it has the data. The test is risked only with a client that needs to write, and
+    /// so cannot work at the standby anyway.
+    pub async fn attach_for_canary_login(&mut self, pool: &Pool, operations: &Operations, bind: &Bind) -> bool {
+        if !self.may_be_canary() {
+            return false;
+        }
+        let Some(own) = pool.checkout_for_canary_login(bind).await else { return false };
+        self.log_out_and_detach(pool, operations);
+        self.attached = Some(Attachment::Own(own, None));
+        true
+    }
+
+    /// A client with one connection for its whole life cannot change servers at a bind.
+    pub fn may_be_canary(&self) -> bool {
+        self.dedicated.is_none()
+    }
+
+    /// Takes the directory's answer to a simple bind. `verdict` is `None` if it is unreadable.
+    #[inline]
+    pub fn conclude_simple_bind(&mut self, bind: &Bind, verdict: Option<&Verdict>) {
+        self.login = Login::after_simple(bind, verdict);
+    }
+
+    /// Takes the directory's answer to one step of a SASL or NTLM login.
+    pub fn conclude_opaque_bind(&mut self, bind: &Bind, result: Option<u32>, layer: Layer) {
+        self.login = Login::after_opaque(bind, result, layer);
+    }
+
+    /// Notes that the client has sent plain LDAP, so its login has no security layer. A wrapped message would begin
+    /// with 0x00, because it starts with its length, which is under 16 MiB (RFC 4422 section 3.7).
+    #[inline]
+    pub fn note_unwrapped_request(&mut self) {
+        if let Login::OpaqueMaybeWrapped { has_name } = self.login {
+            self.login = Login::Opaque { has_name };
+        }
+    }
+
+    /// Keeps the connection if the client has logged in on it. If the next bind of another client needs it, the login
+    /// becomes [`Login::Unattached`].
+    ///
+    /// After a bind, an anonymous session keeps no connection: the one that carried the bind may still have an earlier
+    /// identity. The pool makes it anonymous before it is checked out for anything but a simple bind.
+    ///
+    /// # Errors
+    /// The connection was given back, but the next step of a SASL login, or its security layer, needs this very one.
+    pub async fn keep_or_detach(
+        &mut self,
+        worker: &Worker,
+        operations: &Operations,
+        membership: Option<Membership>,
+    ) -> Result<(), HeldByClients> {
+        let never_shares = match self.login {
+            Login::Anonymous => {
+                self.detach(&worker.pool, operations);
+                return Ok(());
+            }
+            Login::Restricted(_) => Some(OwnReason::Restricted),
+            Login::Opaque { .. } | Login::OpaqueMaybeWrapped { .. } => Some(OwnReason::Sasl),
+            Login::Bound(_) | Login::Unattached(_) | Login::SaslUnderWay => None,
+        };
+        if let Some(reason) = never_shares {
+            worker.shared.metrics.sharing.own_connection(reason);
+        }
+        if let Some(Attachment::Own(own, _)) = self.attached.take() {
+            self.last_server = Some(own.target().state.clone());
+            match worker.groups.keep(own, membership).await {
+                Ok(kept) => self.attached = Some(kept),
+                Err(held) if matches!(self.login, Login::SaslUnderWay | Login::OpaqueMaybeWrapped { .. }) => {
+                    return Err(held);
+                }
+                Err(held) => self.login = Login::Unattached(held),
+            }
+            if self.shares_last {
+                self.share_last();
+            }
+        }
+        Ok(())
+    }
+}
