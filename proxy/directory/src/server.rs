@@ -53,6 +53,7 @@ impl Default for Options {
     }
 }
 
+#[must_use]
 struct Listeners {
     plain: TcpListener,
     ldaps: Option<TcpListener>,

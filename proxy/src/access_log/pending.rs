@@ -17,6 +17,7 @@ pub struct Recorder {
 
 /// An operation that is logged when this is dropped: as cut off, unless it was told another ending. So no path through a
 /// session can leave an operation out, or log it twice.
+#[must_use]
 pub struct Pending {
     recorder: Rc<Recorder>,
     began: Precise,
@@ -30,7 +31,6 @@ impl Recorder {
         Rc::new(Self { queues, worker, clock })
     }
 
-    #[must_use]
     pub fn begin(
         self: &Rc<Self>,
         connection: Arc<Connection>,

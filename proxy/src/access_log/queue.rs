@@ -23,6 +23,7 @@ pub struct Queues {
 }
 
 /// Records that were taken out of the queues. They count against the budget until the batch is dropped.
+#[must_use]
 pub struct Batch<'a> {
     queues: &'a Queues,
     of_workers: Vec<Vec<AccessRecord>>,

@@ -29,6 +29,7 @@ use crate::worker::{Job, Message, Shared, Worker};
 const PAUSE_AFTER_FAULT: Duration = Duration::from_millis(100);
 
 /// Counts as one of [`Shared::open_listeners`] until it is dropped.
+#[must_use]
 struct OpenListenerGuard(Arc<Shared>);
 
 impl OpenListenerGuard {

@@ -22,6 +22,7 @@ struct Counts {
 
 /// A counted connection. Dropping it frees its place.
 #[derive(Debug)]
+#[must_use]
 pub struct Admitted {
     counts: Arc<Mutex<Counts>>,
     address: Option<IpAddr>,

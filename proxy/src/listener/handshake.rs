@@ -41,6 +41,7 @@ pub enum AcceptedSocket {
 }
 
 /// Updates the counts when a connection ends for any reason, even by a panic.
+#[must_use]
 struct ConnectionGuard {
     worker: Rc<Worker>,
     listener: Arc<ListenerContext>,

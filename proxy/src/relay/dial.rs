@@ -31,6 +31,7 @@ pub(super) struct Connection {
     pub(super) _counted: Counted,
 }
 
+#[must_use]
 pub(super) struct Counted(Arc<Target>);
 
 impl Drop for Counted {

@@ -82,12 +82,14 @@ pub struct HandshakeScheduler {
 }
 
 /// The right to run one step, which must not wait. Dropping it counts the step.
+#[must_use]
 pub(super) struct StepPermit<'a> {
     scheduler: &'a HandshakeScheduler,
     began: Precise,
 }
 
 /// A place in the queue. Dropping it leaves the queue.
+#[must_use]
 struct QueuePosition<'a> {
     scheduler: &'a HandshakeScheduler,
     key: (Stage, u64),

@@ -131,7 +131,6 @@ impl Groups {
         })
     }
 
-    #[must_use]
     pub fn anonymous_membership(&self) -> Membership {
         Membership::new(self.anonymous.clone(), self.next_serial())
     }

@@ -18,6 +18,7 @@ pub struct RequestBudget {
     waiting: AtomicU32,
 }
 
+#[must_use]
 struct Waiting<'a>(&'a AtomicU32);
 
 impl RequestBudget {

@@ -230,6 +230,7 @@ impl Pool {
 }
 
 /// A waiter's right to the connection that is set aside for it.
+#[must_use]
 struct Claim<'p> {
     pool: &'p Pool,
     key: (Arc<str>, u64),

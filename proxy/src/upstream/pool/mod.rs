@@ -289,6 +289,7 @@ enum Failure {
 }
 
 /// Counts a session as waiting for a connection to `target` until dropped.
+#[must_use]
 struct Waiting<'a> {
     pool: &'a Pool,
     target: &'a Target,

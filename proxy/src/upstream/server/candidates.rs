@@ -50,6 +50,7 @@ struct Signals {
 
 /// A session's place among the candidates. Dropping it withdraws the session.
 #[derive(Debug)]
+#[must_use]
 pub struct Candidate {
     candidates: Arc<Candidates>,
     number: u64,
@@ -237,7 +238,7 @@ mod tests {
         assert_eq!(asked(&members), [0]);
         ask(&candidates, 1, 1_500);
         assert_eq!(asked(&members), [0, 1]);
-        members.remove(1);
+        drop(members.remove(1));
         ask(&candidates, 1, 1_510);
         assert_eq!(asked(&members), [0, 1], "the next is asked in place of one that has left");
     }

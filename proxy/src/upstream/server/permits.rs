@@ -48,12 +48,14 @@ struct Waiter {
 
 /// The right to have one connection. Dropping it gives it back.
 #[derive(Debug)]
+#[must_use]
 pub struct Permit {
     permits: Arc<Permits>,
 }
 
 /// A place in the queue.
 #[derive(Debug)]
+#[must_use]
 pub struct QueuePosition {
     /// The number under which the pool sets aside a connection for this waiter.
     pub serial: u64,

@@ -66,6 +66,7 @@ struct Waiter {
 
 /// The right to keep one connection. Dropping it gives it back.
 #[derive(Debug)]
+#[must_use]
 pub struct SessionSlot {
     slots: Arc<SessionSlots>,
     kind: SlotKind,

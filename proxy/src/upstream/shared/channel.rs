@@ -21,6 +21,7 @@ use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 
+#[must_use]
 pub struct Channel {
     membership: Membership,
     queue: Rc<ChannelQueue>,

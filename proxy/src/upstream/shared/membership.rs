@@ -17,6 +17,7 @@ use crate::upstream::server::{Target, TargetState};
 /// While a group shares without need, its idle members check at this interval whether they are due to.
 const REMINDER_INTERVAL: Duration = Duration::from_millis(100);
 
+#[must_use]
 pub struct Membership {
     pub group: Rc<Group>,
     pub login: Serial,
