@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::queue::Queues;
-use super::record::{Connection, Ending, Identity, Record, Request};
+use super::record::{AccessRecord, Connection, Ending, Identity, Request};
 use crate::clock::{Clock, Precise};
 
 /// One worker's end of the queues.
@@ -17,11 +17,12 @@ pub struct Recorder {
 
 /// An operation that is logged when this is dropped: as cut off, unless it was told another ending. So no path through a
 /// session can leave an operation out, or log it twice.
+#[must_use]
 pub struct Pending {
     recorder: Rc<Recorder>,
     began: Precise,
     /// `None` once it is queued or discarded.
-    record: Option<Record>,
+    record: Option<AccessRecord>,
 }
 
 impl Recorder {
@@ -30,7 +31,6 @@ impl Recorder {
         Rc::new(Self { queues, worker, clock })
     }
 
-    #[must_use]
     pub fn begin(
         self: &Rc<Self>,
         connection: Arc<Connection>,
@@ -39,7 +39,7 @@ impl Recorder {
         request: Request,
         began: Precise,
     ) -> Pending {
-        let record = Record {
+        let record = AccessRecord {
             connection,
             message_id,
             identity,

@@ -12,7 +12,7 @@ use crate::refusal::End;
 const LAST_ANSWERS_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Session {
-    /// `is_orderly` is true if the session ends between two messages, see [`super::Flow::Disconnect`].
+    /// `is_orderly` is true if the session ends between two messages, see [`super::Next::Disconnect`].
     pub(super) async fn close(mut self: Box<Self>, end: End, is_orderly: bool) {
         if is_orderly {
             let has_unanswered_request = !self.operations.is_empty() || !self.client.unread.is_empty();
@@ -21,8 +21,7 @@ impl Session {
         // Free the memory now, because the client may take a while to read its last answers.
         self.client.unread = Vec::new();
         // Answers to outstanding operations must not reach the next session.
-        self.detach();
-        self.dedicated = None;
+        self.link.close(&self.worker.pool, &self.operations);
         self.large_request = None;
         end.record(&self.listener.metrics, self.client_for_refusal());
         // A client that disconnected or sent an unbind does not read any more.

@@ -1,24 +1,23 @@
 //! Serves one client.
 //!
 //! A pass over the two sockets ([`pump`]) moves requests ([`requests`]) and answers ([`responses`]). Work that has to
-//! wait is a [`Step`] with a module of its own: a bind ([`bind`]), StartTLS ([`start_tls`]), getting an upstream
-//! connection ([`attach`]), a SASL security layer ([`carry`]), closing ([`close`]).
+//! wait is a [`SessionStep`] with a module of its own: a bind ([`bind`]), StartTLS ([`start_tls`]), getting an upstream
+//! connection ([`attach`]), a SASL security layer ([`tunnel`]), closing ([`close`]). Only its [`UpstreamLink`] changes
+//! the login and the upstream connection.
 
 pub mod attach;
 pub mod bind;
-pub mod carry;
 pub mod client_address;
 mod client_side;
 pub mod close;
-mod dedicated;
 mod fail_back;
 mod follow_server;
 mod large_request;
+mod link;
 pub mod listener;
 mod logging;
 pub mod outstanding;
 mod own_identity;
-mod paging;
 pub mod pump;
 pub mod requests;
 pub mod responses;
@@ -26,6 +25,7 @@ mod searches;
 mod sharing;
 pub mod start_tls;
 pub mod state;
+pub mod tunnel;
 mod write_barrier;
 mod write_effects;
 
@@ -39,22 +39,19 @@ use tokio::sync::oneshot;
 use self::bind::{BindExchange, BindPlan};
 use self::client_address::ClientAddress;
 use self::client_side::ClientSide;
-use self::dedicated::Dedicated;
 use self::large_request::LargeRequest;
+use self::link::UpstreamLink;
 use self::logging::Logging;
-use self::paging::Paging;
 use self::searches::Searches;
 use self::sharing::Class;
-use self::state::{Login, Operations, Outstanding};
+use self::state::{Operations, Outstanding};
 use self::write_effects::Transactions;
 use crate::access_log::record::Ending;
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::net::stream::Transport;
-use crate::refusal::{Client, End, ErrorAnswer, Refusal};
+use crate::refusal::{Client, Closing, End, ErrorAnswer, Refusal};
 use crate::session::listener::ListenerContext;
-use crate::upstream::attachment::Attachment;
-use crate::upstream::server::TargetState;
 use crate::worker::Worker;
 use crate::worker::sessions::{Command, SessionHandle};
 
@@ -69,37 +66,17 @@ pub struct Session {
     /// `None` for a client of a unix socket.
     address: Option<ClientAddress>,
     client: ClientSide,
-    login: Login,
-    /// True if the last bind that only the directory understands was a successful SASL bind with a mechanism other than
-    /// ANONYMOUS.
-    has_sasl_name: bool,
     searches: Searches,
     operations: Operations,
     transactions: Transactions,
-    /// The upstream connection that the session uses now: one of its own, or those that it shares with other sessions.
-    attached: Option<Attachment>,
-    /// `None` if the session takes its connections from the pool.
-    dedicated: Option<Box<Dedicated>>,
-    /// The server of the connection that the session gave up last.
-    last_server: Option<Arc<TargetState>>,
-    paging: Paging,
+    link: UpstreamLink,
     large_request: Option<Box<LargeRequest>>,
     logging: Option<Box<Logging>>,
-    /// True once the client has paged, read slowly or needed a connection of its own. It would hold others up on a
-    /// shared connection, so when connections run short, other sessions are asked to share first.
-    shares_last: bool,
-    /// True once the client has sent a write. An anonymous session then stays off shared connections: they may lead to
-    /// a replica that does not have the write yet.
-    has_written: bool,
-    /// True while the next request waits for the answers to earlier ones, because it needs another connection.
-    awaits_answers: bool,
-    /// True while the session waits for its answers before it leaves its server.
-    is_leaving: bool,
 }
 
 /// Work that a pass over the sockets cannot do without waiting.
 #[derive(Debug)]
-pub enum Step {
+pub enum SessionStep {
     /// The client disconnected or sent an unbind.
     Closed(End),
     /// The client sent something that is not an LDAP request, or is too long (RFC 4511 section 5.3).
@@ -115,15 +92,15 @@ pub enum Step {
     /// The next request, which has this header, needs an upstream connection.
     Attach(Peek, Class),
     /// The client uses a SASL security layer, so its bytes are no longer LDAP.
-    Carry,
+    Tunnel,
     /// The upstream connection is lost, for this reason.
     UpstreamLost(String),
     Commanded(Command),
 }
 
-/// What the session does after a [`Step`].
+/// What the session does after a [`SessionStep`].
 #[derive(Debug)]
-pub enum Flow {
+pub enum Next {
     Continue,
     End(End),
     /// End between two messages, so that the client can read its last answers, and a notice of disconnection if one is due.
@@ -148,21 +125,12 @@ impl Session {
             source: address.as_ref().map_or_else(Source::local, |client| client.address().into()),
             address,
             client: ClientSide::new(client),
-            login: Login::Anonymous,
-            has_sasl_name: false,
             searches: Searches::default(),
             operations: Operations::default(),
             transactions: Transactions::default(),
-            attached: None,
-            dedicated: (!reuses).then(Box::default),
-            last_server: None,
-            paging: Paging::default(),
+            link: UpstreamLink::new(reuses),
             large_request: None,
             logging: None,
-            shares_last: false,
-            has_written: false,
-            awaits_answers: false,
-            is_leaving: false,
         })
     }
 
@@ -171,7 +139,7 @@ impl Session {
         let (end, is_orderly) = loop {
             let step = match poll_fn(|cx| self.poll_pass(cx)).await {
                 // Nearly every session ends here. Allocating and wiping the future of a step for that is a waste.
-                Step::Closed(end) => {
+                SessionStep::Closed(end) => {
                     self.handle.work();
                     break (end, false);
                 }
@@ -180,9 +148,9 @@ impl Session {
             self.handle.work();
             // The future of a step is large and short-lived. Boxed, it takes no memory from an idle session.
             match Box::pin(self.perform(step)).await {
-                Flow::Continue => {}
-                Flow::End(end) => break (end, false),
-                Flow::Disconnect(end) => break (end, true),
+                Next::Continue => {}
+                Next::End(end) => break (end, false),
+                Next::Disconnect(end) => break (end, true),
             }
         };
         Box::pin(self.close(end, is_orderly)).await;
@@ -206,23 +174,27 @@ impl Session {
         error.to_request(operation.message_id, operation.request, self.client_for_refusal()).unwrap_or_default()
     }
 
-    async fn perform(&mut self, step: Step) -> Flow {
-        let flow = match step {
-            Step::Closed(end) => Flow::End(end),
-            Step::Malformed(end) => Flow::Disconnect(end),
-            Step::FinishOutstanding => self.finish_outstanding().await,
-            Step::AwaitIdenticalSearch(ended) => self.await_identical_search(ended).await,
-            Step::Bind(bind, plan) => {
+    async fn perform(&mut self, step: SessionStep) -> Next {
+        let next = match step {
+            SessionStep::Closed(end) => Next::End(end),
+            SessionStep::Malformed(end) => Next::Disconnect(end),
+            SessionStep::FinishOutstanding => self.finish_outstanding().await,
+            SessionStep::AwaitIdenticalSearch(ended) => self.await_identical_search(ended).await,
+            SessionStep::Bind(bind, plan) => {
                 BindExchange::new(self, &bind).run(plan).await;
                 self.end_record();
-                Flow::Continue
+                Next::Continue
             }
-            Step::StartTls { message_id } => self.start_tls(message_id).await,
-            Step::Attach(request, class) => self.attach_for(&request, class).await,
-            Step::Carry => self.carry().await,
-            Step::UpstreamLost(detail) => self.lose_upstream(&detail),
-            Step::Commanded(command) => self.obey(command).await,
+            SessionStep::StartTls { message_id } => self.start_tls(message_id).await,
+            SessionStep::Attach(request, class) => self.attach_for(&request, class).await,
+            SessionStep::Tunnel => self.tunnel().await,
+            SessionStep::UpstreamLost(detail) => self.lose_upstream(&detail),
+            SessionStep::Commanded(command) => self.obey(command).await,
         };
-        if matches!(flow, Flow::Continue) && self.has_lost_dedicated() { dedicated::LOST } else { flow }
+        if matches!(next, Next::Continue) && self.link.has_lost_dedicated() {
+            Next::Disconnect(Closing::DedicatedLost.into())
+        } else {
+            next
+        }
     }
 }

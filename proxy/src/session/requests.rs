@@ -1,32 +1,32 @@
-//! Processes the client's requests: answers them, forwards them, or leaves them to a [`Step`].
+//! Processes the client's requests: answers them, forwards them, or leaves them to a [`SessionStep`].
 
 use bindproxy_core::stats::Failed;
 use bindproxy_core::time::ProcessTick;
 
 use super::bind::{BindPlan, BindReport};
+use super::link::Login;
 use super::sharing::Class;
-use super::state::{Login, Outstanding};
+use super::state::Outstanding;
 use super::write_effects::OnSuccess;
-use super::{Session, Step};
+use super::{Session, SessionStep};
 use crate::access_log::record::Ending;
 use crate::clock::Precise;
 use crate::codec::bind::Bind;
 use crate::codec::element::ElementError;
 use crate::codec::extended::{self, ExtendedRequest};
 use crate::codec::frame::{self, FrameError, Peek};
-use crate::codec::{bind_request, edit, element, endless, modify, oid, op, transaction};
+use crate::codec::{bind_request, element, endless, modify, oid, op, transaction};
 use crate::gate::PasswordChange;
 use crate::metrics::{BindDecision, BindResult, Operation, RequestResult, UpstreamResult};
 use crate::net::proxy_protocol;
 use crate::refusal::{Closing, End, Refusal};
-use crate::upstream::attachment::Attachment;
 
 #[derive(Debug)]
 pub(super) struct Taken {
     /// Number of bytes that are processed.
     pub(super) bytes: usize,
     /// Set if processing stopped because something must be done first, or because the session ends.
-    pub(super) step: Option<Step>,
+    pub(super) step: Option<SessionStep>,
     /// True if there was a bind, so the buffer holds a password.
     pub(super) saw_bind: bool,
 }
@@ -43,9 +43,9 @@ pub(super) enum Handled {
     /// The request stays in the buffer until the directory has answered the earlier ones.
     Waits,
     /// The request stays in the buffer, because this step must handle it or prepare for it.
-    Needs(Step),
+    Needs(SessionStep),
     /// The request is taken out of the buffer, and this step comes before the next one.
-    Ends(Step),
+    Ends(SessionStep),
 }
 
 /// Size limit of a request from a client that is not logged in. It is that of slapd; Samba's is 250 KiB.
@@ -55,11 +55,6 @@ const MAX_UNAUTHENTICATED_MESSAGE_BYTES: usize = 256 * 1024;
 const MAX_OWN_ANSWER_BYTES: usize = 4 * 1024;
 
 impl Session {
-    /// Returns whether the client is not logged in. Less memory is spent on such a client.
-    pub(super) fn is_unauthenticated(&self) -> bool {
-        matches!(self.login, Login::Anonymous | Login::SaslUnderWay)
-    }
-
     /// Processes as many complete requests in `bytes` as possible without waiting. Appends the proxy's own answers to
     /// `to_client`, and requests for the directory to `to_upstream`.
     pub(super) fn take_requests(&mut self, bytes: &[u8], to_client: &mut Vec<u8>, to_upstream: &mut Vec<u8>) -> Taken {
@@ -71,8 +66,11 @@ impl Session {
         });
         // A session goes on noting its binds when a reload turns the log off, because the next may turn it on again.
         let is_recorded = has_access_log || self.logging.is_some();
-        let limit =
-            if self.is_unauthenticated() { configured.min(MAX_UNAUTHENTICATED_MESSAGE_BYTES) } else { configured };
+        let limit = if self.link.login().is_unauthenticated() {
+            configured.min(MAX_UNAUTHENTICATED_MESSAGE_BYTES)
+        } else {
+            configured
+        };
         let mut at = 0;
         let mut saw_bind = false;
         while self.operations.len() < max_pipelined && to_client.len() < MAX_OWN_ANSWER_BYTES {
@@ -81,22 +79,20 @@ impl Session {
                 Ok(None) => break,
                 Ok(Some(peek)) if rest.len() < peek.total => break,
                 Ok(Some(peek)) => peek,
-                Err(FrameError::NotASequence { .. }) if self.login == Login::OpaqueMaybeWrapped => {
-                    return Taken { bytes: at, step: Some(Step::Carry), saw_bind };
+                Err(FrameError::NotASequence { .. })
+                    if matches!(self.link.login(), Login::OpaqueMaybeWrapped { .. }) =>
+                {
+                    return Taken { bytes: at, step: Some(SessionStep::Tunnel), saw_bind };
                 }
                 Err(FrameError::TooLong { total, limit: _ }) => {
                     let closing =
                         if total <= configured { Closing::MessageBytesBeforeBind } else { Closing::MessageBytes };
-                    let step = Step::Malformed(closing.into());
+                    let step = SessionStep::Malformed(closing.into());
                     return Taken { bytes: at, step: Some(step), saw_bind };
                 }
                 Err(error) => return Taken { bytes: at, step: Some(malformed(rest, error.to_string())), saw_bind },
             };
-            if self.login == Login::OpaqueMaybeWrapped {
-                // There is no security layer. A wrapped message would begin with 0x00, because it starts with its
-                // length, which is under 16 MiB (RFC 4422 section 3.7).
-                self.login = Login::Opaque;
-            }
+            self.link.note_unwrapped_request();
             saw_bind |= peek.op == op::BIND_REQUEST;
             if is_recorded {
                 self.begin_record(&rest[..peek.total], &peek, began);
@@ -132,7 +128,7 @@ impl Session {
             op::BIND_REQUEST => self.take_bind(request, peek, Moment { began, now }, to_client),
             op::UNBIND_REQUEST | op::UNBIND_REQUEST_CONSTRUCTED => {
                 self.worker.shared.metrics.request(Operation::Unbind, RequestResult::Success);
-                Handled::Ends(Step::Closed(End::Client))
+                Handled::Ends(SessionStep::Closed(End::Client))
             }
             op::ABANDON_REQUEST => {
                 self.worker.shared.metrics.request(Operation::Abandon, RequestResult::Success);
@@ -195,7 +191,7 @@ impl Session {
     ) -> Handled {
         if self.is_answering() {
             // The operations finish or are abandoned before the bind is processed (RFC 4511 section 4.2.1).
-            return Handled::Needs(Step::FinishOutstanding);
+            return Handled::Needs(SessionStep::FinishOutstanding);
         }
         // An application keeps its connections for days, and a reload may have named it meanwhile.
         let application = self.worker.with_settings(|it| it.applications.of_listener(self.listener.position?));
@@ -223,7 +219,9 @@ impl Session {
                 self.worker.shared.metrics.request_cached(began.elapsed());
                 Handled::Done
             }
-            (plan, parsed) => Handled::Ends(Step::Bind(Bind::new(request, peek.message_id, parsed.as_ref()), plan)),
+            (plan, parsed) => {
+                Handled::Ends(SessionStep::Bind(Bind::new(request, peek.message_id, parsed.as_ref()), plan))
+            }
         }
     }
 
@@ -232,11 +230,7 @@ impl Session {
         let target = element::take(&mut body).ok().and_then(|abandon| element::integer(abandon.body).ok());
         let Some(target) = target.map(i32::cast_unsigned) else { return };
         // An abandon gets no answer, and has no effect on a bind or an answered operation (RFC 4511 section 4.11).
-        if self.operations.abandon(target, peek.message_id)
-            && let Some(attached) = &mut self.attached
-        {
-            self.paging.abandon(target);
-            attached.expect_strays();
+        if self.operations.abandon(target, peek.message_id) && self.link.note_abandoned(target) {
             to_upstream.extend_from_slice(request);
         }
     }
@@ -246,16 +240,16 @@ impl Session {
             return self.forward_tainting(request, peek, OnSuccess::Nothing, now, to_upstream);
         };
         match name {
-            oid::START_TLS => Handled::Ends(Step::StartTls { message_id: peek.message_id }),
+            oid::START_TLS => Handled::Ends(SessionStep::StartTls { message_id: peek.message_id }),
             oid::PASSWORD_MODIFY => {
                 let user = extended::password_modify_user(value).map(Box::from);
-                let user = user.or_else(|| match &self.login {
+                let user = user.or_else(|| match self.link.login() {
                     Login::Bound(name) | Login::Restricted(name) => Some(name.clone()),
                     Login::Anonymous
                     | Login::Unattached(_)
                     | Login::SaslUnderWay
-                    | Login::Opaque
-                    | Login::OpaqueMaybeWrapped => None,
+                    | Login::Opaque { .. }
+                    | Login::OpaqueMaybeWrapped { .. } => None,
                 });
                 let new = extended::password_modify_new(value);
                 let on_success = user.map_or(OnSuccess::Nothing, |user| self.password_set(&user, new));
@@ -310,7 +304,7 @@ impl Session {
     ) -> Handled {
         self.searches.has_sent_stateful_extended = true;
         let handled = self.forward(request, peek, on_success, now, to_upstream);
-        if let Some(attached) = &mut self.attached {
+        if let Some(mut attached) = self.link.traffic() {
             attached.taint();
         }
         handled
@@ -325,26 +319,22 @@ impl Session {
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
         let class = Class::of(request, peek);
-        if self.should_return_connection_for_probe(now) || !self.is_attached_for(request, peek, class) {
+        if self.should_return_connection_for_probe(now)
+            || !self.link.is_attached_for(&self.worker, request, peek, class)
+        {
             // The session cannot leave a shared connection while the directory answers on it.
-            self.awaits_answers = self.attached.is_some() && self.is_answering();
-            return if self.awaits_answers { Handled::Waits } else { Handled::Needs(Step::Attach(*peek, class)) };
+            self.client.awaits_answers = self.link.attached().is_some() && self.is_answering();
+            return if self.client.awaits_answers {
+                Handled::Waits
+            } else {
+                Handled::Needs(SessionStep::Attach(*peek, class))
+            };
         }
         if self.refuse_as_own_identity(request, peek) {
             return Handled::Done;
         }
-        if class != Class::Shared {
-            self.share_last();
-            if edit::has_control(request, peek, oid::PAGED_RESULTS) {
-                self.paging.request(request, peek, matches!(self.attached, Some(Attachment::Shared(_))));
-            }
-        }
-        self.has_written |=
-            matches!(peek.op, op::ADD_REQUEST | op::MODIFY_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST);
+        self.link.note_forwarded(request, peek, class);
         on_success.sent();
-        if let Some(attached) = &mut self.attached {
-            attached.note_forwarded(peek.message_id);
-        }
         self.operations.start(Outstanding {
             message_id: peek.message_id,
             request: peek.op,
@@ -372,7 +362,7 @@ impl Session {
         for operation in self.operations.take_overdue_extended(deadline) {
             let message_id = operation.message_id;
             self.answer_between_messages(&self.give_up(operation, Refusal::TimedOut));
-            if let Some(attached) = &mut self.attached {
+            if let Some(mut attached) = self.link.traffic() {
                 attached.abandon(message_id);
                 attached.target().metrics.request(Operation::Extended, UpstreamResult::Timeout);
                 self.worker.shared.metrics.request(Operation::Extended, RequestResult::Error);
@@ -383,9 +373,9 @@ impl Session {
 
 /// Returns the step that ends a session for invalid input. It recognises two common mistakes by their first bytes: a
 /// PROXY header that the listener does not expect, and LDAPS to a port without TLS.
-fn malformed(bytes: &[u8], detail: String) -> Step {
+fn malformed(bytes: &[u8], detail: String) -> SessionStep {
     const TLS_HANDSHAKE: &[u8] = &[0x16, 0x03];
-    Step::Malformed(match proxy_protocol::version_of(bytes) {
+    SessionStep::Malformed(match proxy_protocol::version_of(bytes) {
         Some(mode) => End::Explained(Closing::UnexpectedProxyHeader, format!("it is of mode {mode:?}")),
         None if bytes.starts_with(TLS_HANDSHAKE) => Closing::TlsAtClearPort.into(),
         None => End::Explained(Closing::Malformed, detail),

@@ -10,10 +10,11 @@ use bindproxy_core::search_cache::store::COALESCE_TIMEOUT;
 use bindproxy_core::time::{ProcessTick, Tick};
 use tokio::sync::oneshot;
 
+use super::link::Login;
 use super::requests::Handled;
-use super::state::{Login, Watched};
+use super::state::Watched;
 use super::write_effects::OnSuccess;
-use super::{Flow, Session, Step};
+use super::{Next, Session, SessionStep};
 use crate::access_log::record::Ending;
 use crate::codec::frame::Peek;
 use crate::codec::{op, result};
@@ -74,7 +75,7 @@ impl Session {
                 }
                 return Handled::Done;
             }
-            Lookup::Wait(ended) => return Handled::Needs(Step::AwaitIdenticalSearch(ended)),
+            Lookup::Wait(ended) => return Handled::Needs(SessionStep::AwaitIdenticalSearch(ended)),
             Lookup::Miss(fetch) => (SearchLookup::Miss, Some(fetch)),
             Lookup::Bypass => (SearchLookup::Bypass, None),
         };
@@ -100,14 +101,14 @@ impl Session {
 
     /// Returns the identity under which the search cache stores and finds this session's answers.
     fn identity(&self) -> Identity<'_> {
-        match &self.login {
+        match self.link.login() {
             // After a failed bind or one of LDAPv2, the connection may answer unlike other anonymous ones.
-            Login::Anonymous if self.attached.as_ref().is_none_or(Attachment::is_anonymous) => Identity::Anonymous,
+            Login::Anonymous if self.link.attached().is_none_or(Attachment::is_anonymous) => Identity::Anonymous,
             Login::Bound(name) if !self.searches.login_is_unchecked => {
                 // Active Directory fixes a connection's rights at its login. After Alice is removed from a group, her
                 // old connection still sees what the group may see, and must not fill the cache for her new logins.
-                let fixes_rights = |attached: &Attachment| attached.target().state.may_be_active_directory();
-                if self.attached.as_ref().is_none_or(fixes_rights) {
+                let fixes_rights = |attached: &Attachment| attached.target().state.root_dse.may_be_active_directory();
+                if self.link.attached().is_none_or(fixes_rights) {
                     Identity::BoundAt(name, self.searches.logged_in)
                 } else {
                     Identity::Bound(name)
@@ -118,21 +119,21 @@ impl Session {
             | Login::Restricted(_)
             | Login::Unattached(_)
             | Login::SaslUnderWay
-            | Login::Opaque
-            | Login::OpaqueMaybeWrapped => Identity::Uncertain,
+            | Login::Opaque { .. }
+            | Login::OpaqueMaybeWrapped { .. } => Identity::Uncertain,
         }
     }
 
     fn may_use_cache(&self, message_id: u32) -> bool {
         !self.searches.has_sent_stateful_extended
-            && !self.is_mid_message()
+            && !self.link.is_mid_message()
             && !self.operations.has_write()
             && !self.operations.is_ambiguous(message_id)
     }
 
     /// Waits until an identical search has ended. This session's own answers keep passing meanwhile, because other
     /// sessions may be waiting for those.
-    pub(super) async fn await_identical_search(&mut self, mut ended: oneshot::Receiver<()>) -> Flow {
+    pub(super) async fn await_identical_search(&mut self, mut ended: oneshot::Receiver<()>) -> Next {
         let worker = self.worker.clone();
         let now = worker.now();
         let until = *self.searches.waits_until.get_or_insert(now.after(COALESCE_TIMEOUT));
@@ -152,10 +153,10 @@ impl Session {
             Ok(Ok(Ok(()))) | Err(_) => self.searches.waits_until = Some(now),
             // The client whose search we waited for has left. One of the waiting sessions now sends the search for all.
             Ok(Ok(Err(_))) => {}
-            Ok(Err(Step::UpstreamLost(detail))) => return self.lose_upstream(&detail),
-            Ok(Err(_)) => return Flow::End(End::Client),
+            Ok(Err(SessionStep::UpstreamLost(detail))) => return self.lose_upstream(&detail),
+            Ok(Err(_)) => return Next::End(End::Client),
         }
-        Flow::Continue
+        Next::Continue
     }
 
     /// Follows the request that was just forwarded, if it may change the directory.
@@ -176,7 +177,7 @@ impl Session {
     ) {
         match watched {
             // An empty replica finds nobody. If its answer were cached, clients of healthy servers would get it too.
-            Watched::Search(_) if self.attached.as_ref().is_some_and(|it| it.address().lacks_entries()) => {}
+            Watched::Search(_) if self.link.attached().is_some_and(|it| it.address().lacks_entries()) => {}
             Watched::Search(fetch) => fetch.finish(answer, peek, self.worker.shared.gate.time().of(now)),
             Watched::Write(write) => {
                 if write.finish(result::code_of(answer, peek).filter(|_| op::response_to(request) == Some(peek.op))) {

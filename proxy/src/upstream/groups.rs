@@ -8,7 +8,7 @@ use rand::RngExt as _;
 use zeroize::Zeroizing;
 
 use super::attachment::Attachment;
-use super::pool::exclusive::ExclusiveConnection;
+use super::connection::exclusive::ExclusiveConnection;
 use super::pool::{CheckoutError, Need, Pool};
 use super::server::TargetState;
 use super::server::session_slots::{HeldByClients, SlotKind};
@@ -16,8 +16,8 @@ use super::shared::channel::Channel;
 use super::shared::group::anonymous::Found;
 use super::shared::group::{Group, Kind, Limits, Resources};
 use super::shared::membership::Membership;
+use super::shared::pool_pressure;
 use super::shared::queue::Serial;
-use super::shared::relief;
 use crate::codec::bind::Bind;
 use crate::config::SharingMode;
 
@@ -37,7 +37,7 @@ impl Groups {
     /// `workers` is the number of workers among which `sharing.connections` is divided.
     #[must_use]
     pub fn new(pool: Rc<Pool>, workers: usize) -> Self {
-        let limits = Limits::of(&pool.targets(), workers);
+        let limits = Limits::of(&pool.routing.targets(), workers);
         let resources = Resources::new(pool, limits);
         let anonymous = Group::new(Kind::Anonymous, resources.clone());
         Self { resources, workers, anonymous, logged_in: RefCell::default(), key: Zeroizing::new(rand::rng().random()) }
@@ -91,7 +91,7 @@ impl Groups {
                 }
                 membership = Some(member);
             }
-            if !(relief::may_free_slot(&self.resources, own.target())
+            if !(pool_pressure::may_free_slot(&self.resources, own.target())
                 && pool.keep_when_slot_is_free(&mut own, kind).await)
             {
                 return Err(pool.take_away(*own));
@@ -100,21 +100,22 @@ impl Groups {
         if let Some(membership) = &mut membership {
             membership.offer_connection_to(own.target());
         }
-        if own.target().state.excess() > 0 {
+        if own.target().state.capacity.excess() > 0 {
             pool.shortage.notify_one();
         }
         Ok(Attachment::Own(own, membership))
     }
 
     /// Makes sessions share while connections are short. Never returns.
-    pub async fn relieve(&self) {
-        relief::run(&self.resources).await;
+    pub async fn watch_pool_pressure(&self) {
+        pool_pressure::run(&self.resources).await;
     }
 
     /// Returns whether the servers have room for a connection for each anonymous listing, and the mode lets it be used.
     #[must_use]
     pub fn shares_only_lookups(&self) -> bool {
-        let has_room = || self.resources.pool.targets().iter().all(|target| target.state.has_room_to_spare());
+        let has_room =
+            || self.resources.pool.routing.targets().iter().all(|target| target.state.capacity.has_room_to_spare());
         self.resources.limits.get().mode == SharingMode::WhenNeeded && has_room()
     }
 
@@ -130,14 +131,13 @@ impl Groups {
         })
     }
 
-    #[must_use]
     pub fn anonymous_membership(&self) -> Membership {
         Membership::new(self.anonymous.clone(), self.next_serial())
     }
 
     /// Follows changes of the configuration and of the servers. Called every second, and after a reload.
     pub fn sweep(&self) {
-        self.resources.limits.set(Limits::of(&self.resources.pool.targets(), self.workers));
+        self.resources.limits.set(Limits::of(&self.resources.pool.routing.targets(), self.workers));
         self.resources.wipe();
         self.resources.pool.shortage.notify_one();
         self.anonymous.sweep();

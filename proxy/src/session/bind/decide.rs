@@ -31,7 +31,7 @@ use crate::upstream::select::affinity::NameHash;
 const FREE_LOCK_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// A bind on its way through the flow, with all that it holds meanwhile.
-pub(super) struct Decision<'e, 'a> {
+pub(super) struct FlowDriver<'e, 'a> {
     exchange: &'e mut BindExchange<'a>,
     attempt: Attempt,
     lock: Option<AccountGuard>,
@@ -45,7 +45,7 @@ pub(super) struct Decision<'e, 'a> {
     provisional: Option<ProvisionalFailure>,
 }
 
-impl<'e, 'a> Decision<'e, 'a> {
+impl<'e, 'a> FlowDriver<'e, 'a> {
     pub(super) fn new(exchange: &'e mut BindExchange<'a>, attempt: Attempt) -> Self {
         Self {
             exchange,
@@ -125,8 +125,7 @@ impl<'e, 'a> Decision<'e, 'a> {
         }
         // Give the connection back before waiting. Otherwise the binds that wait for the lock could hold all
         // connections, and the bind that has the lock would get none.
-        session.become_anonymous();
-        session.detach();
+        session.link.log_out_and_detach(&session.worker.pool, &session.operations);
         if !after.is_zero() {
             tokio::time::sleep(after).await;
         }
@@ -204,9 +203,9 @@ impl<'e, 'a> Decision<'e, 'a> {
         let (worker, request) = (&self.exchange.session.worker, self.exchange.request);
         let cache = worker.shared.gate.cache();
         if cache.shards().was_right(self.attempt.flow.credential()) {
-            worker.pool.report_good_password_refused(target, address, request, cache.distrusts(&target.name));
+            worker.pool.routing.report_good_password_refused(target, address, request, cache.distrusts(&target.name));
             // Behind a load balancer, this connection may lead to an empty machine that no new one would reach.
-            if let Some(attached) = &mut self.exchange.session.attached {
+            if let Some(mut attached) = self.exchange.session.link.traffic() {
                 attached.taint();
             }
         }

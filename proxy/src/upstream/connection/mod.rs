@@ -2,6 +2,7 @@
 
 pub(crate) mod bound_as;
 pub(crate) mod connect;
+pub(crate) mod exclusive;
 pub(crate) mod implicit_login;
 mod message_ids;
 pub(super) mod probe;
@@ -86,7 +87,7 @@ pub struct UpstreamConnection {
     pub(super) slot: Option<SessionSlot>,
     bound_as: BoundAs,
     pub(super) message_ids: MessageIds,
-    /// The value of [`super::server::TargetState::loops_found`] when the connection was opened.
+    /// The value of [`super::server::loop_guard::LoopGuard::loops_found`] when the connection was opened.
     loops_found: u64,
     pub(super) server_state: ServerState,
     /// The name of the domain controller at the other end, once it was asked.
@@ -111,7 +112,7 @@ impl UpstreamConnection {
     pub fn new(transport: Transport, target: Arc<Target>, address: Arc<Address>, clock: Clock) -> Self {
         let bound_as = if target.has_own_identity { BoundAs::Somebody } else { BoundAs::Anonymous };
         Self {
-            loops_found: target.state.loops_found(),
+            loops_found: target.state.loop_guard.loops_found(),
             transport,
             target,
             address,
@@ -162,7 +163,7 @@ impl UpstreamConnection {
         !self.is_dedicated
             && self.bound_as != BoundAs::Unknown
             && self.unread.is_empty()
-            && self.loops_found == self.target.state.loops_found()
+            && self.loops_found == self.target.state.loop_guard.loops_found()
     }
 
     /// Returns whether a new connection to the same server would lead to a better address.
@@ -170,7 +171,7 @@ impl UpstreamConnection {
         !self.address.is_healthy() && self.target.state.addresses.may_be_healthy()
     }
 
-    /// Returns whether the connection must not be lent, because of what is known about its address.
+    /// Returns whether the connection must not be checked out, because of what is known about its address.
     pub(super) fn has_bad_address(&self) -> bool {
         self.has_better_address() || (!self.address.is_healthy() && self.address.health().is_untrusted())
     }
@@ -186,7 +187,7 @@ impl UpstreamConnection {
         self.bound_as == BoundAs::Reader(reader)
     }
 
-    /// Prevents the connection from being lent to another session.
+    /// Prevents the connection from being reused by another session.
     pub fn taint(&mut self) {
         self.bound_as = BoundAs::Unknown;
     }
@@ -203,8 +204,8 @@ impl UpstreamConnection {
         self.count_as(PoolState::Idle);
     }
 
-    /// Marks the connection as lent.
-    pub(crate) fn lend(&mut self) {
+    /// Marks the connection as checked out.
+    pub(crate) fn mark_checked_out(&mut self) {
         self.count_as(PoolState::Busy);
         self.is_surplus = false;
     }
@@ -260,7 +261,7 @@ impl UpstreamConnection {
     /// is read to its end, because whatever stayed on the connection would reach the client that gets it next.
     ///
     /// # Errors
-    /// The connection is never lent again.
+    /// The connection is never reused.
     pub(super) async fn search(
         &mut self,
         request: &[u8],
@@ -364,7 +365,7 @@ impl UpstreamConnection {
     /// can make a connection anonymous.
     ///
     /// # Errors
-    /// The directory may have counted the bind. The connection is never lent again.
+    /// The directory may have counted the bind. The connection is never reused.
     pub async fn bind_with(
         &mut self,
         bind: &Bind,

@@ -13,13 +13,9 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use super::lend::ConnectTimeouts;
+use super::checkout::ConnectTimeouts;
 use super::{Failure, Need, Pool, SLOT_RETURN_WAIT};
-use crate::upstream::check::CheckError;
 use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::connection::connect::ConnectError;
-use crate::upstream::health::address::Observation;
-use crate::upstream::health::outage::Failure as AddressFailure;
 use crate::upstream::server::Target;
 use crate::upstream::targets::Tier;
 
@@ -28,11 +24,11 @@ use crate::upstream::targets::Tier;
 const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(100);
 
 /// A server, with its tier in the order.
-type Server = (Arc<Target>, Tier);
+type RankedTarget = (Arc<Target>, Tier);
 
 struct Attempt<'s, F> {
-    server: &'s Server,
-    lending: Pin<Box<F>>,
+    server: &'s RankedTarget,
+    checkout: Pin<Box<F>>,
     /// True once its head start is over.
     is_overdue: bool,
 }
@@ -41,24 +37,24 @@ impl Pool {
     /// Returns a connection, or else the servers that had none to spare.
     pub(super) async fn first_to_connect<'s>(
         &self,
-        servers: &'s [Server],
+        servers: &'s [RankedTarget],
         need: Need,
         queue_timeout: Duration,
         timeouts: ConnectTimeouts,
     ) -> Result<UpstreamConnection, Vec<&'s Arc<Target>>> {
         // Do not queue at a full server while another may have room. If none has, the caller queues at the first.
         let queue_timeout = if servers.len() > 1 { SLOT_RETURN_WAIT } else { queue_timeout };
-        let attempt = |server: &'s Server| {
-            let lending = Box::pin(self.lend_with_slot(&server.0, need, queue_timeout, timeouts));
-            Attempt { server, lending, is_overdue: false }
+        let attempt = |server: &'s RankedTarget| {
+            let checkout = Box::pin(self.checkout_with_slot(&server.0, need, queue_timeout, timeouts));
+            Attempt { server, checkout, is_overdue: false }
         };
         let mut waiting = servers.iter().peekable();
         let (mut running, mut full) = (Vec::new(), Vec::new());
-        let mut skipped: Option<&Server> = None;
+        let mut skipped: Option<&RankedTarget> = None;
         loop {
             let standby_wait = self.standby_wait(&running, waiting.peek().copied(), timeouts);
             if standby_wait.is_none() && running.iter().all(|attempt| attempt.is_overdue) {
-                let is_next = |(_, tier): &&Server| {
+                let is_next = |(_, tier): &&RankedTarget| {
                     may_begin(*tier, need, running.iter().map(|attempt| attempt.server), &full)
                         && timeouts.left(self.now()) >= MIN_ATTEMPT_TIME
                 };
@@ -72,7 +68,9 @@ impl Pool {
                     // No further server may be tried. If one was full, give up the silent ones and let the caller queue
                     // there: a full server frees a connection sooner than a silent one comes back.
                     None if running.is_empty() || !full.is_empty() => {
-                        running.iter().for_each(|late| self.record_overdue(&late.server.0, timeouts));
+                        running
+                            .iter()
+                            .for_each(|late| self.routing.record_overdue(&late.server.0, timeouts.head_start));
                         return Err(full.into_iter().map(|(target, _)| target).collect());
                     }
                     None => {}
@@ -82,7 +80,7 @@ impl Pool {
             match tokio::time::timeout(limit, next_result(&mut running)).await {
                 Ok((_, Ok(connection))) => {
                     let overtaken = running.iter().filter(|other| other.is_overdue);
-                    overtaken.for_each(|late| self.record_overdue(&late.server.0, timeouts));
+                    overtaken.for_each(|late| self.routing.record_overdue(&late.server.0, timeouts.head_start));
                     return Ok(connection);
                 }
                 Ok((server, Err(Failure::Full))) => full.push(server),
@@ -102,10 +100,10 @@ impl Pool {
     fn standby_wait<F>(
         &self,
         running: &[Attempt<'_, F>],
-        next: Option<&Server>,
+        next: Option<&RankedTarget>,
         timeouts: ConnectTimeouts,
     ) -> Option<Duration> {
-        let (targets, (next, _)) = (self.targets.borrow(), next?);
+        let (targets, (next, _)) = (self.routing.borrow_targets(), next?);
         let is_preferred = |attempt: &Attempt<'_, F>| targets.takes_new_clients(&attempt.server.0);
         if !running.iter().any(is_preferred) || targets.takes_new_clients(next) || !targets.is_standby(next) {
             return None;
@@ -115,10 +113,10 @@ impl Pool {
         (!wait.is_zero()).then_some(wait)
     }
 
-    /// Lends a connection to `target` together with a slot, so that the client can keep it. Without a free slot the
-    /// server counts as full, and the next one is tried. A bind that `Affinity` ties to this server goes on without
+    /// Checks out a connection to `target` together with a slot, so that the client can keep it. Without a free slot
+    /// the server counts as full, and the next one is tried. A bind that `Affinity` ties to this server goes on without
     /// one.
-    pub(super) async fn lend_with_slot(
+    pub(super) async fn checkout_with_slot(
         &self,
         target: &Arc<Target>,
         need: Need,
@@ -127,27 +125,18 @@ impl Pool {
     ) -> Result<UpstreamConnection, Failure> {
         match self.slot_soon(target, need.slot_kind()).await {
             None if need.name().is_none() || matches!(need, Need::Dedicated(_)) => Err(Failure::Full),
-            slot => self.lend(target, need, slot, queue_timeout, timeouts).await,
-        }
-    }
-
-    /// Counts an attempt that was given up after its head start as a timeout.
-    ///
-    /// The attempt is dropped before it can time out by itself. If it did not count, a frozen primary would stay first
-    /// in the order until three health checks had failed, and every client until then would wait for the head start.
-    fn record_overdue(&self, target: &Target, timeouts: ConnectTimeouts) {
-        self.record_connect_failure(target, &CheckError::Connect(ConnectError::Timeout(timeouts.head_start)));
-        let (targets, now) = (self.targets(), self.now());
-        let (failure, policy) = (AddressFailure::Timeout, &targets.policy.health_check);
-        // The attempt has not tried the sick addresses, so it says nothing about them.
-        for address in target.state.addresses.listed().iter().filter(|it| it.health().sickness().is_none()) {
-            target.observe(address, Observation::Failed { failure, policy, now });
+            slot => self.checkout_at(target, need, slot, queue_timeout, timeouts).await,
         }
     }
 }
 
 /// Returns whether a server of this tier is tried, now that the `overdue` ones have had their head start.
-fn may_begin<'s>(tier: Tier, need: Need, mut overdue: impl Iterator<Item = &'s Server>, full: &[&Server]) -> bool {
+fn may_begin<'s>(
+    tier: Tier,
+    need: Need,
+    mut overdue: impl Iterator<Item = &'s RankedTarget>,
+    full: &[&RankedTarget],
+) -> bool {
     // A full server works, so queueing there is better than trying one that is down or sick. With `Affinity` a bind
     // does not even go on to a healthy one, which would count the account's failures separately.
     let waits_for_full_one = full.iter().any(|(_, other)| need.name().is_some() || *other < tier);
@@ -158,10 +147,10 @@ fn may_begin<'s>(tier: Tier, need: Need, mut overdue: impl Iterator<Item = &'s S
 }
 
 /// Waits for one of the attempts to end, and removes it. If several have ended, the best server's comes first.
-async fn next_result<'s, F: Future>(running: &mut Vec<Attempt<'s, F>>) -> (&'s Server, F::Output) {
+async fn next_result<'s, F: Future>(running: &mut Vec<Attempt<'s, F>>) -> (&'s RankedTarget, F::Output) {
     poll_fn(|cx| {
         let ended =
-            running.iter_mut().enumerate().find_map(|(place, attempt)| match attempt.lending.as_mut().poll(cx) {
+            running.iter_mut().enumerate().find_map(|(place, attempt)| match attempt.checkout.as_mut().poll(cx) {
                 Poll::Ready(result) => Some((place, result)),
                 Poll::Pending => None,
             });

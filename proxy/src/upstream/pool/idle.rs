@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
-use super::exclusive::ExclusiveConnection;
 use super::{Need, Pool};
 use crate::net::stream::Liveness;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::connection::{PROBE_AFTER_IDLE, UpstreamConnection};
 use crate::upstream::health::address::Observation;
 use crate::upstream::server::Target;
@@ -44,7 +44,7 @@ impl Pool {
         self.closes_surplus.set(false);
     }
 
-    /// Takes a connection back, and closes it if it cannot be lent again.
+    /// Takes a connection back, and closes it if it cannot be reused.
     pub fn give_back(&self, own: ExclusiveConnection) {
         if let Some(connection) = own.release() {
             self.take_back(connection);
@@ -52,7 +52,7 @@ impl Pool {
     }
 
     pub(super) fn take_back(&self, mut connection: UpstreamConnection) {
-        let targets = self.targets();
+        let targets = self.routing.targets();
         if !connection.is_reusable() || !targets.is_current(&connection.target) {
             return;
         }
@@ -68,7 +68,7 @@ impl Pool {
         // Dropped last, so that the session that gets the slot also finds the connection.
         let _slot = connection.slot.take();
         let name = connection.target.name.clone();
-        match connection.target.state.permits.next_local(self.worker, now) {
+        match connection.target.state.capacity.permits.next_local(self.worker, now) {
             Handover::OtherWorker => {}
             Handover::Local { serial, grant } => {
                 self.set_aside.borrow_mut().insert((name.clone(), serial), connection);
@@ -97,7 +97,7 @@ impl Pool {
     /// Called every second.
     pub fn sweep(&self) {
         let now = self.now();
-        let targets = self.targets();
+        let targets = self.routing.targets();
         let configured = targets.policy.idle_timeout_seconds.duration();
         let mut closing = Vec::new();
         for idle in self.idle.borrow_mut().values_mut() {
@@ -174,7 +174,7 @@ impl Pool {
             };
             match connection.transport.liveness() {
                 Liveness::Quiet if Arc::ptr_eq(&connection.target, target) && connection.is_reusable() => {
-                    connection.lend();
+                    connection.mark_checked_out();
                     return Some(connection);
                 }
                 Liveness::Quiet => {}

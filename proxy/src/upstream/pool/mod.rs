@@ -1,39 +1,33 @@
-//! The connection pool of one worker, which lends upstream connections to its sessions.
+//! The connection pool of one worker, from which its sessions check out upstream connections.
 //!
-//! [`Pool::checkout`] is the way in. `failover` goes through the servers, `lend` finds a connection to one of them, and
-//! `idle` takes it back. Every connection needs a *permit*, and one that a client keeps also needs a *slot*, of which
-//! there are fewer. The difference is reserved for binds.
+//! [`Pool::checkout`] is the way in. `failover` goes through the servers, `checkout` finds a connection to one of them,
+//! and `idle` takes it back. Every connection needs a *permit*, and one that a client keeps also needs a *slot*, of
+//! which there are fewer. The difference is reserved for binds.
 
-pub(crate) mod bind_report;
-mod detour;
-pub(crate) mod exclusive;
+mod checkout;
 mod failover;
 mod idle;
-mod lend;
 pub(crate) mod probing_read;
 mod readers;
-mod retrial;
+mod redispatch;
 mod slots;
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 use tokio::sync::Notify;
 
-use self::exclusive::ExclusiveConnection;
-use self::lend::ConnectTimeouts;
+use self::checkout::ConnectTimeouts;
 use super::check::ConnectOptions;
 use super::connection::UpstreamConnection;
 use super::connection::connect::Dialer;
+use super::connection::exclusive::ExclusiveConnection;
 use super::connection::implicit_login::FirstUse;
-use super::health::address::Observation;
-use super::health::advice::Advice;
-use super::health::view::is_server_fault;
+use super::routing::Routing;
 use super::select::affinity::NameHash;
 use super::server::session_slots::{HeldByClients, SlotKind};
 use super::server::{Target, TargetState};
@@ -47,8 +41,8 @@ pub enum Need {
     /// A simple bind is sent first, so the connection may have any identity before it. If the strategy sends all binds
     /// of one name to one server, this is the name.
     SimpleBind(Option<NameHash>),
-    /// Like [`Need::SimpleBind`], but [`Pool::read_account`] comes first. The connection may be lent without its probe,
-    /// which that read then carries.
+    /// Like [`Need::SimpleBind`], but [`Pool::read_account`] comes first. The connection may be checked out without its
+    /// probe, which that read then carries.
     Read(Option<NameHash>),
     /// Like [`Need::SimpleBind`], on a new connection.
     SecondTry(Option<NameHash>),
@@ -103,7 +97,7 @@ const SLOT_RETURN_WAIT: Duration = Duration::from_millis(20);
 /// failing.
 const MAX_HEAD_STARTS: u32 = 4;
 
-/// Why no connection was lent. No client request was sent to a directory.
+/// Why no connection was checked out. No client request was sent to a directory.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum CheckoutError {
     /// Every connection is in use, and none became free in time: result 51.
@@ -131,7 +125,7 @@ pub struct Pool {
     worker: usize,
     dialer: Arc<Dialer>,
     pub(super) metrics: Arc<Metrics>,
-    targets: RefCell<Arc<Targets>>,
+    pub routing: Routing,
     reclaim: Box<dyn Fn(ReclaimRequest)>,
     idle: RefCell<HashMap<Arc<str>, Vec<UpstreamConnection>>>,
     /// Connections reserved for one waiter each, by upstream and the waiter's serial number.
@@ -155,9 +149,9 @@ impl Pool {
     ) -> Self {
         Self {
             worker,
+            routing: Routing::new(targets, dialer.clock),
             dialer,
             metrics,
-            targets: RefCell::new(targets),
             reclaim,
             idle: RefCell::default(),
             set_aside: RefCell::default(),
@@ -167,19 +161,10 @@ impl Pool {
         }
     }
 
-    /// Replaces the upstreams after the configuration was reloaded.
-    pub fn use_targets(&self, targets: Arc<Targets>) {
-        *self.targets.borrow_mut() = targets;
-    }
-
-    pub(super) fn targets(&self) -> Arc<Targets> {
-        self.targets.borrow().clone()
-    }
-
     /// Returns the number of sessions, of all workers, that wait for a connection.
     #[must_use]
     pub fn queued(&self) -> usize {
-        self.targets.borrow().iter().map(|target| target.state.permits.waiting()).sum()
+        self.routing.borrow_targets().iter().map(|target| target.state.capacity.permits.waiting()).sum()
     }
 
     pub(super) fn now(&self) -> ProcessTick {
@@ -188,49 +173,14 @@ impl Pool {
 
     #[must_use]
     pub fn need_of(&self, bind: &Bind) -> Need {
-        if bind.is_simple() { Need::SimpleBind(self.targets().affinity_of(bind.name())) } else { Need::OpaqueBind }
-    }
-
-    /// Returns whether the strategy and the health of the servers let a session send a bind on the connection that it has.
-    #[must_use]
-    pub fn is_right_server(&self, own: &ExclusiveConnection, need: Need) -> bool {
-        let (targets, attached) = (self.targets.borrow(), own.target());
-        let Some(name) = need.name() else { return targets.has_server_of(attached) && !self.has_better_than(own) };
-        // A reload may replace the target of the same server, but not its state.
-        match targets.upstream_of(name) {
-            Some(target) => Arc::ptr_eq(&target.state, &attached.state) && !own.connection.has_better_address(),
-            None => targets.has_server_of(attached),
+        if bind.is_simple() {
+            Need::SimpleBind(self.routing.targets().affinity_of(bind.name()))
+        } else {
+            Need::OpaqueBind
         }
     }
 
-    /// Returns whether a session that is free to move should give this connection up.
-    #[must_use]
-    pub fn has_better_than(&self, own: &ExclusiveConnection) -> bool {
-        self.targets.borrow().has_better_than(own.target(), own.address())
-    }
-
-    /// Returns what any session should do about this connection.
-    #[must_use]
-    pub fn advice(&self, own: &ExclusiveConnection) -> Advice {
-        self.targets.borrow().advice(own.address(), own.connection.opened, self.now())
-    }
-
-    /// Reads the rootDSE on a session's idle connection if its server fails the health checks, and a test is due. A
-    /// server that is merely at its limit of connections passes, and keeps its clients. Returns false if the connection
-    /// is lost.
-    pub async fn test_failing_server_if_due(&self, own: &mut ExclusiveConnection) -> bool {
-        let targets = self.targets();
-        if !targets.begin_test(own.target(), own.address(), self.now()) {
-            return true;
-        }
-        let result = own.connection.read_root(targets.policy.connect_timeout_seconds.duration()).await;
-        if matches!(result, Ok(Some(code)) if !is_server_fault(code)) {
-            own.target().observe(own.address(), Observation::PassedTest { now: self.now() });
-        }
-        result.is_ok()
-    }
-
-    /// Lends an idle or a new connection. It waits for a slow server for the longer of `connectTimeoutSeconds` and
+    /// Checks out an idle or a new connection. It waits for a slow server for the longer of `connectTimeoutSeconds` and
     /// `requestTimeoutSeconds`, and for a free connection for the former.
     ///
     /// Upstreams are tried in the order of the strategy, past those that are unreachable or full. If all are full, the
@@ -247,20 +197,29 @@ impl Pool {
         self.find(need, last).await.map(ExclusiveConnection::new)
     }
 
-    /// Lends a connection to `target` on which an account can be read, within `limit`.
+    /// Checks out a connection to `target` on which an account can be read, within `limit`.
     pub async fn checkout_for_reading(
         &self,
         target: &Arc<Target>,
         limit: Duration,
     ) -> Option<Box<ExclusiveConnection>> {
-        let lending = self.lend(target, Need::Read(None), None, limit, self.timeouts(limit));
-        tokio::time::timeout(limit, lending).await.ok()?.ok().map(ExclusiveConnection::new)
+        let checkout = self.checkout_at(target, Need::Read(None), None, limit, self.timeouts(limit));
+        tokio::time::timeout(limit, checkout).await.ok()?.ok().map(ExclusiveConnection::new)
+    }
+
+    /// Checks out a connection to the server that has chosen the name of this bind as a canary, if there is one.
+    pub async fn checkout_for_canary_login(&self, bind: &Bind) -> Option<Box<ExclusiveConnection>> {
+        let timeouts =
+            ConnectTimeouts::of(self.routing.targets().policy.connect_timeout_seconds.duration(), self.now());
+        let target = self.routing.begin_canary_login(bind)?;
+        let checked_out = self.checkout_with_slot(&target, Need::SimpleBind(None), SLOT_RETURN_WAIT, timeouts).await;
+        checked_out.ok().map(ExclusiveConnection::new)
     }
 
     /// Returns the times for a connection attempt. It times out only after the whole wait, even if its caller is in a
     /// hurry: otherwise three reads of accounts would take down a primary that stalls for a moment.
     fn timeouts(&self, head_start: Duration) -> ConnectTimeouts {
-        ConnectTimeouts { head_start, deadline: self.now().after(self.targets.borrow().connection_wait()) }
+        ConnectTimeouts { head_start, deadline: self.now().after(self.routing.borrow_targets().connection_wait()) }
     }
 
     pub(super) async fn find(
@@ -268,7 +227,7 @@ impl Pool {
         need: Need,
         last: Option<&TargetState>,
     ) -> Result<UpstreamConnection, CheckoutError> {
-        let current = self.targets();
+        let current = self.routing.targets();
         let (now, connect_timeout) = (self.now(), current.policy.connect_timeout_seconds.duration());
         let deadline = now.after(connect_timeout);
         let left = || self.now().until(deadline);
@@ -294,26 +253,26 @@ impl Pool {
             Err(full) => full,
         };
         let Some(first) = full.first() else { return Err(CheckoutError::Unavailable) };
-        let lent = match need {
+        let checked_out = match need {
             Need::SimpleBind(_) | Need::Read(_) | Need::SecondTry(_) | Need::OpaqueBind => {
                 // Try without a slot, on the connections that are reserved for binds. The client may not keep such a
                 // connection, but many only want to check a password, and they must not fail because others stay
                 // connected.
                 for target in &full {
-                    if let Ok(connection) = self.lend(target, need, None, Duration::ZERO, timeouts).await {
+                    if let Ok(connection) = self.checkout_at(target, need, None, Duration::ZERO, timeouts).await {
                         return Ok(connection);
                     }
                 }
-                self.lend(first, need, None, left(), timeouts).await
+                self.checkout_at(first, need, None, left(), timeouts).await
             }
             Need::Anonymous | Need::Unused | Need::Dedicated(_) => {
                 match self.slot(first, need.slot_kind(), left()).await {
-                    Some(slot) => self.lend(first, need, Some(slot), left(), timeouts).await,
+                    Some(slot) => self.checkout_at(first, need, Some(slot), left(), timeouts).await,
                     None => Err(Failure::Full),
                 }
             }
         };
-        lent.map_err(|failure| match failure {
+        checked_out.map_err(|failure| match failure {
             Failure::Full => {
                 self.metrics.pool_queue().timeouts.inc();
                 self.refused(first).map_or(CheckoutError::Busy, CheckoutError::Held)
@@ -330,6 +289,7 @@ enum Failure {
 }
 
 /// Counts a session as waiting for a connection to `target` until dropped.
+#[must_use]
 struct Waiting<'a> {
     pool: &'a Pool,
     target: &'a Target,
@@ -338,7 +298,7 @@ struct Waiting<'a> {
 impl<'a> Waiting<'a> {
     fn for_connection(pool: &'a Pool, target: &'a Target) -> Self {
         // The request visits every session. Those that become idle later see for themselves that others wait.
-        if target.state.waiting.fetch_add(1, Ordering::Relaxed) == 0 {
+        if target.state.capacity.start_waiting() {
             (pool.reclaim)(ReclaimRequest::ReturnIdle);
         }
         pool.metrics.pool_queue().waiting.inc();
@@ -349,7 +309,7 @@ impl<'a> Waiting<'a> {
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        self.target.state.waiting.fetch_sub(1, Ordering::Relaxed);
+        self.target.state.capacity.stop_waiting();
         self.pool.metrics.pool_queue().waiting.dec();
     }
 }

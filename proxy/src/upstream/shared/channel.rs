@@ -6,7 +6,6 @@ use std::future::poll_fn;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
 use bindproxy_core::time::ProcessTick;
@@ -18,10 +17,11 @@ use super::membership::Membership;
 use super::queue::{ChannelQueue, Interruption};
 use crate::config::SharingMode;
 use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::pool::exclusive::ExclusiveConnection;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 
+#[must_use]
 pub struct Channel {
     membership: Membership,
     queue: Rc<ChannelQueue>,
@@ -115,7 +115,8 @@ impl Channel {
             let shared = group.paged_by(queue);
             if shared.is_none() && group.choose(queue).is_some() { Poll::Pending } else { Poll::Ready(shared) }
         });
-        let limit = NEXT_PAGE_TIMEOUT + group.resources.pool.targets().policy.connect_timeout_seconds.duration();
+        let limit =
+            NEXT_PAGE_TIMEOUT + group.resources.pool.routing.targets().policy.connect_timeout_seconds.duration();
         match tokio::time::timeout(limit, granted).await {
             Ok(Some(shared)) => self.move_to(shared),
             Ok(None) | Err(_) => group.stop_paging(queue),
@@ -211,11 +212,11 @@ fn count_in(membership: &Membership, server: &Target) {
     server.metrics.shared_sessions.inc();
     let resources = &membership.group.resources;
     if membership.group.kind == Kind::LoggedIn
-        && server.state.sharing_logins.fetch_add(1, Ordering::Relaxed) == 0
+        && server.state.capacity.start_sharing()
         && resources.limits.get().mode == SharingMode::WhenNeeded
-        && server.state.sharing_log.is_due(resources.pool.now())
+        && server.state.capacity.sharing_log.is_due(resources.pool.now())
     {
-        let threshold = resources.pool.targets().policy.sharing_threshold();
+        let threshold = resources.pool.routing.targets().policy.sharing_threshold();
         tracing::warn!(
             upstream = %server.name,
             "clients begin to share connections, because they keep more than {threshold} or others wait; \
@@ -227,6 +228,6 @@ fn count_in(membership: &Membership, server: &Target) {
 fn count_out(membership: &Membership, server: &Target) {
     server.metrics.shared_sessions.dec();
     if membership.group.kind == Kind::LoggedIn {
-        server.state.sharing_logins.fetch_sub(1, Ordering::Relaxed);
+        server.state.capacity.stop_sharing();
     }
 }

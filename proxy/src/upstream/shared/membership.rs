@@ -17,6 +17,7 @@ use crate::upstream::server::{Target, TargetState};
 /// While a group shares without need, its idle members check at this interval whether they are due to.
 const REMINDER_INTERVAL: Duration = Duration::from_millis(100);
 
+#[must_use]
 pub struct Membership {
     pub group: Rc<Group>,
     pub login: Serial,
@@ -35,7 +36,7 @@ impl Membership {
 
     /// Lets the session be asked for its connection when `server` is short of them.
     pub fn offer_connection_to(&mut self, server: &Target) {
-        let candidate = server.state.candidates.offer(self.group.members.clone(), self.since);
+        let candidate = server.state.capacity.candidates.offer(self.group.members.clone(), self.since);
         self.offer = Some(Box::new((candidate, server.state.clone())));
     }
 
@@ -74,7 +75,7 @@ impl Membership {
 
     /// The shortage may have ended since the session was asked.
     fn is_asked(&self) -> bool {
-        self.offer.as_deref().is_some_and(|(candidate, server)| candidate.is_asked() && server.excess() > 0)
+        self.offer.as_deref().is_some_and(|(candidate, server)| candidate.is_asked() && server.capacity.excess() > 0)
     }
 
     /// Returns whether the session should give up its own connection now. If not, it is woken when that may have changed.

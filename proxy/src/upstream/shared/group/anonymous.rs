@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::{Group, Kind};
-use crate::upstream::pool::exclusive::ExclusiveConnection;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::shared::connection::SharedConnection;
 
@@ -30,7 +30,7 @@ pub enum Found {
 
 impl Group {
     pub fn max_anonymous_connections(&self) -> usize {
-        let targets = self.resources.pool.targets();
+        let targets = self.resources.pool.routing.targets();
         self.resources.limits.get().connections
             * targets.iter().filter(|target| targets.takes_new_clients(target)).count()
     }
@@ -72,7 +72,7 @@ impl Group {
         }
         let most = self.max_anonymous_connections().min(self.queues.borrow().len());
         let may_grow = self.connections.borrow().iter().filter(|shared| shared.is_serving()).count() < most
-            && best.target.state.slots.has_room();
+            && best.target.state.capacity.slots.has_room();
         let group = self.clone();
         tokio::task::spawn_local(async move {
             if !(may_grow && matches!(group.open().await, Ok(Found::Shared(_)))) {

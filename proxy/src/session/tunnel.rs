@@ -1,4 +1,4 @@
-//! Passes on the bytes of a client that uses a SASL security layer (RFC 4513 section 5.2.1.5). They are signed or
+//! Tunnels the bytes of a client that uses a SASL security layer (RFC 4513 section 5.2.1.5). They are signed or
 //! encrypted, so the proxy cannot see LDAP messages in them. Time limits and shutdown still apply.
 
 use std::future::poll_fn;
@@ -7,13 +7,11 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
-use super::{Flow, Session};
-use crate::net::carry::{Broken, Exchange};
-use crate::net::stream::Liveness;
+use super::link::OwnConnection;
+use super::{Next, Session};
+use crate::net::tunnel::{Broken, Tunnel};
 use crate::refusal::{Closing, End};
-use crate::upstream::attachment::Attachment;
 use crate::upstream::health::advice::Advice;
-use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::worker::sessions::{Command, Phase};
 
 /// A stream without traffic for this long counts as idle, because the proxy cannot see where an operation ends.
@@ -21,28 +19,27 @@ const IDLE_AFTER_SILENCE: Duration = Duration::from_secs(1);
 const LOST: End = End::Closed(Closing::LoginLost);
 
 impl Session {
-    /// Carries bytes in both directions until one side finishes or a command ends the session.
-    pub(super) async fn carry(&mut self) -> Flow {
-        let from_directory =
-            self.attached.as_mut().and_then(Attachment::own).map(ExclusiveConnection::take_held).unwrap_or_default();
-        let mut exchange = Exchange::beginning_with(std::mem::take(&mut self.client.unread), from_directory);
+    /// Transfers bytes in both directions until one side finishes or a command ends the session.
+    pub(super) async fn tunnel(&mut self) -> Next {
+        let from_directory = self.link.own().map(OwnConnection::take_held).unwrap_or_default();
+        let mut tunnel = Tunnel::beginning_with(std::mem::take(&mut self.client.unread), from_directory);
         let mut announced = ProcessTick(0);
         self.handle.note_own_connection(true);
         loop {
-            let command = match poll_fn(|cx| self.poll_carry(cx, &mut exchange, &mut announced)).await {
+            let command = match poll_fn(|cx| self.poll_tunnel(cx, &mut tunnel, &mut announced)).await {
                 Ok(command) => command,
-                Err(end) => return Flow::End(end),
+                Err(end) => return Next::End(end),
             };
             let quiet = self.handle.quiet_for(self.worker.now()) >= IDLE_AFTER_SILENCE;
             // No notice of disconnection is ever sent, because it would have to be wrapped in the security layer.
             match command {
-                Command::CloseIdle => return Flow::End(Closing::Idle.into()),
-                Command::CloseAged if quiet => return Flow::End(Closing::Age.into()),
-                Command::Drain if quiet => return Flow::End(End::Drain),
-                Command::Close => return Flow::End(End::Drain),
+                Command::CloseIdle => return Next::End(Closing::Idle.into()),
+                Command::CloseAged if quiet => return Next::End(Closing::Age.into()),
+                Command::Drain if quiet => return Next::End(End::Drain),
+                Command::Close => return Next::End(End::Drain),
                 Command::FollowServer => match self.advice() {
-                    Advice::CutOff => return Flow::End(Closing::ServerOutOfUse.into()),
-                    Advice::Leave if quiet => return Flow::End(Closing::ServerOutOfUse.into()),
+                    Advice::CutOff => return Next::End(Closing::ServerOutOfUse.into()),
+                    Advice::Leave if quiet => return Next::End(Closing::ServerOutOfUse.into()),
                     Advice::Leave | Advice::Stay => {}
                 },
                 Command::CloseAged | Command::Drain => {}
@@ -52,42 +49,42 @@ impl Session {
         }
     }
 
-    fn poll_carry(
+    fn poll_tunnel(
         &mut self,
         cx: &mut Context<'_>,
-        exchange: &mut Exchange,
+        tunnel: &mut Tunnel,
         announced: &mut ProcessTick,
     ) -> Poll<Result<Command, End>> {
         if let Some(command) = self.handle.take_command() {
             return Poll::Ready(Ok(command));
         }
         self.announce_sealed(announced);
-        let Some(attached) = &mut self.attached else { return Poll::Ready(Err(LOST)) };
+        let Some(mut attached) = self.link.traffic() else { return Poll::Ready(Err(LOST)) };
         // Messages from before the security layer may still wait for the sockets.
         let client_is_ready = self.client.poll_flush(cx).map_err(|_| End::Client)?.is_ready();
         let directory_is_ready = attached.poll_flush(cx).map_err(|_| LOST)?.is_ready();
         if client_is_ready && directory_is_ready {
             let buffer = &mut self.worker.scratch.borrow_mut().read;
-            let Some(own) = attached.own() else { return Poll::Ready(Err(LOST)) };
-            if own.transport().liveness() == Liveness::Readable {
+            let Some(mut own) = self.link.own() else { return Poll::Ready(Err(LOST)) };
+            if own.is_readable() {
                 own.address().note_received(self.worker.now());
             }
-            let carried = exchange.carry(cx, &mut self.client.transport, own.transport(), buffer);
-            let carried = carried.map_err(|broken| match broken {
+            let transferred = own.transfer(cx, tunnel, &mut self.client.transport, buffer);
+            let transferred = transferred.map_err(|broken| match broken {
                 Broken::Client(error) => End::of_read(&error),
                 Broken::Server => LOST,
             })?;
-            if carried.any {
+            if transferred.any {
                 self.handle.touch(self.worker.now());
             }
-            if exchange.client_has_finished() {
+            if tunnel.client_has_finished() {
                 return Poll::Ready(Err(End::Client));
             }
-            if exchange.server_has_finished() {
+            if tunnel.server_has_finished() {
                 return Poll::Ready(Err(LOST));
             }
         }
-        let phase = if client_is_ready && !exchange.client_is_slow() { Phase::Idle } else { Phase::Stalled };
+        let phase = if client_is_ready && !tunnel.client_is_slow() { Phase::Idle } else { Phase::Stalled };
         self.handle.sleep(phase, None, cx.waker());
         Poll::Pending
     }
