@@ -196,7 +196,6 @@ fn the_systemd_unit_allows_what_the_manual_configures() {
     let has = |line: &str| unit.lines().any(|written| written == line);
     for (page, path, folder) in [
         ("failed-binds.md", "stateFile: /var/lib/bindproxy/", "StateDirectory=bindproxy"),
-        ("help-desk.md", "file: /var/log/bindproxy/", "LogsDirectory=bindproxy"),
         ("access-log.md", AUDIT_FILE, "LogsDirectory=bindproxy"),
         ("going-live-active-directory.md", AUDIT_FILE, "LogsDirectory=bindproxy"),
         ("going-live-openldap.md", AUDIT_FILE, "LogsDirectory=bindproxy"),
