@@ -12,7 +12,7 @@ TELL_TIMES = trap '.ci/timed --report target/ci/$@.phases' EXIT; rm -f target/ci
 
 ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 
-.PHONY: help demo check advisories test test-slow simulation exhaustive mutants differential stories sick ordinary outage sick-table directories guides generate e2e e2e-full cluster-up cluster-down images \
+.PHONY: help demo check advisories test test-slow simulation exhaustive mutants differential stories sick ordinary outage sick-table large-site directories guides generate e2e e2e-full cluster-up cluster-down images \
   dockerfile bench fuzz dist packages publish rehearse verify-release clean
 
 help: ## this list
@@ -126,6 +126,17 @@ sick-table: ## what clients suffer from each way to fail, and on ordinary days, 
 	@cargo build --locked --package bindproxy --bins
 	@cargo test --locked --package bindproxy-tests --test clients -- --nocapture --ignored beside_their_twins
 	@cargo test --locked --package bindproxy-tests --test sick -- --nocapture --test-threads 1 --ignored beside_haproxy
+
+# Only the proxy is optimised. With --workspace the test's dependencies are those of `make test`, and are not built again.
+# grep drops what the harness prints while a proxy is starting.
+large-site: ## 100,000 accounts, three members and 10,000 stale phones: the help desk must be told the truth, and what it costs (ACCOUNTS=5000, KEEP=1 leaves it up)
+	@.ci/need cargo cc
+	@.ci/packages tests/packages.txt
+	@$(if $(BINDPROXY_BIN),,cargo build --locked --release --package bindproxy --bins)
+	@BINDPROXY_BIN=$(abspath $(or $(BINDPROXY_BIN),target/release/bindproxy)) \
+	  BINDPROXY_LARGE_SITE_ACCOUNTS=$(ACCOUNTS) BINDPROXY_LARGE_SITE_KEEP=$(KEEP) \
+	  cargo test --locked --workspace --test large_site -- --nocapture --test-threads 1 --ignored $(ARGS) | \
+	  grep --line-buffered -v '^no HTTP answer.*Connection refused'
 
 SERVERS ?= opendj apacheds glauth
 # With --workspace the dependencies have the same features as in `make test`, and are not built again.

@@ -148,6 +148,17 @@ jobs:
       - *rust
       - run: make guides
 
+  large-site:
+    if: *nightly
+    runs-on: ubuntu-latest
+    container: *real-servers
+    timeout-minutes: 90
+    steps:
+      - *packages
+      - *checkout
+      - *rust
+      - run: make large-site
+
   # Without a container, because it uses the runner's Docker.
   dockerfile:
     if: *nightly

@@ -106,6 +106,14 @@ impl Process {
         wait::until(&format!("the end of {name}"), limit, || self.exited())
     }
 
+    /// Returns the CPU time of all its threads, in user space and in the kernel, in steps of 10 ms.
+    pub fn cpu_time(&self) -> Duration {
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id())).expect("read /proc");
+        let (_, fields) = stat.rsplit_once(") ").expect("the fields after the program's name");
+        let ticks = fields.split(' ').skip(11).take(2).map(|ticks| ticks.parse::<u64>().expect("utime and stime"));
+        Duration::from_millis(10 * ticks.sum::<u64>())
+    }
+
     /// Resident memory in bytes (`VmRSS`).
     pub fn resident_bytes(&self) -> u64 {
         self.memory_bytes("VmRSS:")

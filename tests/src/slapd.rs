@@ -75,6 +75,18 @@ pub struct Settings {
     pub second_suffix: SecondSuffix,
     /// The overlay retcode: a search for [`SLOW_ENTRY`] keeps one of the server's 16 threads busy for 6 s.
     pub has_slow_entry: bool,
+    /// Indexes besides those on `objectClass` and `uid`, as in `mail eq`.
+    pub indexes: Vec<&'static str>,
+    pub evidence: Evidence,
+}
+
+/// How the server tells what it was asked.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Evidence {
+    #[default]
+    Log,
+    /// Only [`Slapd::operations`], for runs whose log would take a gigabyte.
+    Counters,
 }
 
 /// A second database, `o=guests`.
@@ -98,6 +110,7 @@ pub struct Slapd {
     secure_address: SocketAddr,
     everywhere: bool,
     clock_lead: i32,
+    evidence: Evidence,
     authority: Authority,
 }
 
@@ -142,9 +155,10 @@ impl Slapd {
         let (address, secure_address) = (ports::free_address(), ports::free_address());
         let everywhere = settings.listens_everywhere;
         let clock_lead = settings.clock_lead;
-        let process = launch(&scratch, [address, secure_address], everywhere, clock_lead);
+        let evidence = settings.evidence;
+        let process = launch(&scratch, [address, secure_address], everywhere, clock_lead, evidence);
         watch.report("slapd started");
-        Some(Self { process, scratch, address, secure_address, everywhere, clock_lead, authority })
+        Some(Self { process, scratch, address, secure_address, everywhere, clock_lead, evidence, authority })
     }
 
     /// Adds the entries with which an instance that is not empty starts.
@@ -161,7 +175,8 @@ impl Slapd {
 
     /// Starts it again after [`Slapd::stop`], on the same ports, with what it knew; its log goes on.
     pub fn start_again(&mut self) {
-        self.process = launch(&self.scratch, [self.address, self.secure_address], self.everywhere, self.clock_lead);
+        self.process =
+            launch(&self.scratch, [self.address, self.secure_address], self.everywhere, self.clock_lead, self.evidence);
     }
 
     /// Starts it anew without any entry, as a replica that was rebuilt.
@@ -315,6 +330,13 @@ impl Slapd {
         operations.filter(|operation| log.contains(&format!("conn={operation} RESULT tag=97 err=49 "))).count()
     }
 
+    /// Returns how many operations of a kind, such as `Bind`, have begun. Needs [`Evidence::Counters`].
+    pub fn operations(&self, kind: &str) -> u64 {
+        let values =
+            self.endpoint().connect().values(&format!("cn={kind},cn=Operations,cn=Monitor"), "monitorOpInitiated");
+        String::from_utf8_lossy(&values[0]).parse().expect("a number")
+    }
+
     /// How many lines of the log contain `text`.
     pub fn logged(&self, text: &str) -> usize {
         self.process.log().lines().filter(|line| line.contains(text)).count()
@@ -356,13 +378,20 @@ pub fn listed_people(count: usize, photo_bytes: usize) -> String {
     (0..count).map(person).collect()
 }
 
-fn launch(scratch: &Scratch, [address, secure_address]: [SocketAddr; 2], everywhere: bool, clock_lead: i32) -> Process {
+fn launch(
+    scratch: &Scratch,
+    [address, secure_address]: [SocketAddr; 2],
+    everywhere: bool,
+    clock_lead: i32,
+    evidence: Evidence,
+) -> Process {
     let [plain, secure] = [address, secure_address]
         .map(|address| if everywhere { SocketAddr::from(([0, 0, 0, 0], address.port())) } else { address });
     let unix = Endpoint::unix(&scratch.join("ldapi")).url();
     let mut command = Command::new("/usr/sbin/slapd");
     command.arg("-f").arg(scratch.join(CONFIGURATION));
-    command.arg("-h").arg(format!("ldap://{plain} ldaps://{secure} {unix}")).args(["-d", "256"]);
+    command.arg("-h").arg(format!("ldap://{plain} ldaps://{secure} {unix}"));
+    command.args(["-d", if evidence == Evidence::Log { "256" } else { "none" }]);
     if clock_lead != 0 {
         command.env("LD_PRELOAD", FAKE_TIME).env("FAKETIME", format!("{clock_lead:+}"));
     }
@@ -434,6 +463,11 @@ chain-idassert-bind bindmethod=simple binddn={ADMIN} credentials={ADMIN_PASSWORD
     };
     let disabled =
         settings.disabled.map_or(String::new(), |it| format!("access to filter={it} attrs=userPassword by * none"));
+    let indexes: String = settings.indexes.iter().map(|index| format!("index {index}\n")).collect();
+    let (log_level, monitor) = match settings.evidence {
+        Evidence::Log => ("", ""),
+        Evidence::Counters => ("loglevel 0", "database monitor"),
+    };
     let version_2 = if settings.allows_version_2 { "allow bind_v2" } else { "" };
     format!(
         "modulepath /usr/lib/ldap
@@ -454,6 +488,7 @@ TLSCertificateKeyFile {directory}/tls/server.key
 TLSVerifyClient {certificates}
 sasl-secprops none
 sizelimit unlimited
+{log_level}
 {version_2}
 {global}
 authz-regexp uid=([^,]*),cn=[^,]*,cn=auth uid=$1,{PEOPLE}
@@ -463,11 +498,12 @@ suffix {SUFFIX}
 rootdn {ADMIN}
 rootpw {ADMIN_PASSWORD}
 directory {directory}/db
-maxsize 268435456
+maxsize 1073741824
 dbnosync
 {sync_subentry}
 {replica}
 index objectClass,uid eq
+{indexes}
 {disabled}
 access to attrs=userPassword by self write by anonymous auth by * none
 {access}
@@ -482,6 +518,7 @@ ppolicy_default cn=default,ou=policies,{SUFFIX}
 {forwarding}
 {slow_entry}
 {second_database}
+{monitor}
 "
     )
 }

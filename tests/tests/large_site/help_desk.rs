@@ -1,0 +1,45 @@
+//! What `explain` and `report` say about the phones.
+
+use std::collections::BTreeMap;
+
+use bindproxy_tests::reading;
+
+use crate::directory::Person;
+use crate::phones;
+use crate::site::Site;
+
+pub(crate) const CALLERS: usize = 100;
+
+#[derive(Default)]
+pub(crate) struct Explained {
+    /// The number of callers with each `finding`.
+    pub(crate) findings: BTreeMap<String, usize>,
+    /// The callers with an old password whose `devices` are their phone and nothing else.
+    pub(crate) with_source: usize,
+}
+
+/// Asks the members in turn about owners from the whole range.
+pub(crate) fn explain(site: &Site, owners: usize) -> Explained {
+    let mut explained = Explained::default();
+    for (caller, member) in (0..CALLERS).zip(site.members.iter().cycle()) {
+        let owner = Person(caller * owners / CALLERS);
+        let (status, answer) = reading::ask(&member.proxy, &owner.login());
+        let finding = answer["finding"].as_str().map_or_else(|| format!("status {status}"), str::to_owned);
+        let devices = answer["devices"].as_array().into_iter().flatten();
+        let sources: Vec<&str> = devices.filter_map(|device| device["source"].as_str()).collect();
+        if finding == "oldPassword" && sources == [phones::address(owner).to_string()] {
+            explained.with_source += 1;
+        }
+        *explained.findings.entry(finding).or_default() += 1;
+    }
+    explained
+}
+
+pub(crate) fn prevented_lockouts(site: &Site) -> usize {
+    let report = site.ask("report?days=7");
+    let missing = &report["devices"]["missing"];
+    if missing.as_array().is_some_and(|members| !members.is_empty()) {
+        println!("the report lacks the members {missing}");
+    }
+    report["total"]["lockoutsPrevented"].as_u64().expect("a known lockout policy") as usize
+}

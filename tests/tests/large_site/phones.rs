@@ -1,0 +1,36 @@
+//! Phones that go on sending their owners' first password.
+
+use std::net::Ipv4Addr;
+
+use crate::clients::{self, Service};
+use crate::directory::{self, Person, THRESHOLD};
+
+/// A member counts a prevented lockout only if it has seen enough failures itself. Of this many, one of three members has.
+pub(crate) const TRIES: usize = 3 * THRESHOLD;
+
+pub(crate) fn address(owner: Person) -> Ipv4Addr {
+    Ipv4Addr::from_bits(Ipv4Addr::new(127, 64, 0, 1).to_bits() + owner.0 as u32)
+}
+
+/// Lets all phones try in turn, `tries` times. Returns how many answers were not "wrong password".
+pub(crate) fn poll(service: &mut Service, phones: usize, tries: usize) -> usize {
+    let round = |_| {
+        service.spread(0..phones, |owner, member| {
+            clients::bind_and_leave(member.connect_from(address(owner)), owner, &owner.first_password()) != 49
+        })
+    };
+    (0..tries).map(round).sum()
+}
+
+/// Sends the same binds straight to a second directory with the same policy. Returns how many accounts it locks.
+pub(crate) fn locks_without_proxy(phones: usize) -> usize {
+    let twin = directory::start(phones);
+    directory::change_passwords(&twin, phones);
+    let refused = clients::in_parallel(
+        0..phones,
+        || twin.endpoint().connect(),
+        |client, owner| (0..TRIES).all(|_| client.bind(&Person(owner).dn(), Person(owner).first_password()) == 49),
+    );
+    assert_eq!(refused, phones);
+    directory::locks(&twin)
+}
