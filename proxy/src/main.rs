@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use bindproxy::cli::ask::{self, Verb};
 use bindproxy::cli::{
-    self, Cli, Command, ExplainArgs, ExplainSearchArgs, FlushArgs, OffendersArgs, Outcome, ReportArgs, reach,
+    self, Cli, Command, ExplainArgs, ExplainSearchArgs, FlushArgs, OffendersArgs, Outcome, ReportArgs, connectivity,
     termination_log,
 };
 use bindproxy::config::{self, LogLevel};
@@ -54,7 +54,7 @@ fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
             if outcome != Outcome::Done || !arguments.connect {
                 return Ok(outcome);
             }
-            reach::check(&config::load_with(&files, &overrides)?, &mut out)
+            connectivity::check(&config::load_with(&files, &overrides)?, &mut out)
         }
         Command::Demo(arguments) => demo(cli, arguments),
         Command::Status(admin) => ask::run_verb(&Verb::Status, admin, &mut out),

@@ -14,10 +14,10 @@ use crate::config::{self, LogLevel, Overrides, overrides};
 
 pub mod ask;
 mod config_files;
+pub mod connectivity;
 mod manual;
 mod ownership;
 pub mod probe;
-pub mod reach;
 pub mod termination_log;
 
 pub use config_files::ConfigFiles;

@@ -9,10 +9,10 @@ use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
+use super::authorization::Authorization;
 use super::context::{Page, ThisPage};
 use super::people::PeopleError;
 use super::sign_in::{self, SignInError};
-use super::standing::Standing;
 use super::view::forms;
 use super::visitor::{Visitor, sign_out};
 use crate::admin::auth::Peer;
@@ -142,7 +142,7 @@ impl Page {
         let people = &self.entrance.people;
         let person = people.named(name).await?.ok_or(LogInError::NotAllowed)?;
         // Read before the bind, so that a change of the password in between ends the session.
-        let Standing::Allowed(rights) = people.standing(&person.dn, groups).await? else {
+        let Authorization::Allowed(rights) = people.authorization(&person.dn, groups).await? else {
             return Err(LogInError::NotAllowed);
         };
         let session = (self.connect)(peer.ip()).map_err(SignInError::from)?;

@@ -1,12 +1,12 @@
 //! The status page, on which the help desk sees why somebody cannot log in. It has an address and a login of its own.
 
+mod authorization;
 mod context;
 pub mod cookie;
 pub mod login;
 mod people;
 mod routes;
 mod sign_in;
-mod standing;
 mod view;
 mod visitor;
 mod words;

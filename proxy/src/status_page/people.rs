@@ -8,8 +8,8 @@ use bindproxy_core::account::people::{People as Names, Person};
 use bindproxy_core::account::{Directory, lookup, read};
 use thiserror::Error;
 
+use super::authorization::Authorization;
 use super::cookie::Role;
-use super::standing::Standing;
 use crate::admin::answers::directory_lookup::DirectoryLookup;
 use crate::codec::search::{Filter, FilterError, Search};
 use crate::config::StatusPageLogin;
@@ -46,7 +46,7 @@ impl People {
     }
 
     /// Reads the rights and the state of an account, both at the same server.
-    pub(super) async fn standing(&self, dn: &str, login: &StatusPageLogin) -> Result<Standing, PeopleError> {
+    pub(super) async fn authorization(&self, dn: &str, login: &StatusPageLogin) -> Result<Authorization, PeopleError> {
         let StatusPageLogin { viewers, flushers } = login;
         let mut roles = Vec::new();
         for (filter, role) in [(flushers.as_ref(), Role::Flusher), (Some(viewers), Role::Viewer)] {
@@ -61,7 +61,7 @@ impl People {
         let role = roles.iter().zip(&found.counts).find(|(_, count)| **count > 0).map(|((role, _), _)| *role);
         let entry = if found.counts.last() == Some(&1) { found.entries.last() } else { None };
         let state = entry.and_then(|entry| read::state(entry, &found.directory, found.now).ok());
-        Ok(Standing::of(role, state.as_ref()))
+        Ok(Authorization::of(role, state.as_ref()))
     }
 
     fn directory_lookup(&self) -> DirectoryLookup {

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use thiserror::Error;
 
+use super::authorization::{Authorization, Rights};
 use super::cookie::{self, KEY_CONTEXT, LoginCookie, Role, Signer};
 use super::people::{People, PeopleError};
-use super::standing::{Rights, Standing};
 use crate::admin::auth::has_local_host;
 use crate::config::{Cidr, ProxyLogin, StatusPage};
 use crate::worker::Shared;
@@ -76,7 +76,7 @@ impl Entrance {
                 None => Role::Viewer,
                 Some(groups) => {
                     let person = self.people.named(&login).await?.ok_or(Refused::NotAllowed)?;
-                    rights(self.people.standing(&person.dn, groups).await?)?.role
+                    rights(self.people.authorization(&person.dn, groups).await?)?.role
                 }
             };
             return Ok(visitor(Some(login.clone()), role, &login, false));
@@ -85,9 +85,9 @@ impl Entrance {
             (Some(groups), _) => {
                 let cookie = cookie::find(headers).ok_or(Refused::SignIn)?;
                 let signed = signer.verified(cookie, self.shared.clock.since_1970()).ok_or(Refused::SignIn)?;
-                let role = match self.people.standing(&signed.dn, groups).await {
-                    Ok(standing) => {
-                        let rights = rights(standing)?;
+                let role = match self.people.authorization(&signed.dn, groups).await {
+                    Ok(authorization) => {
+                        let rights = rights(authorization)?;
                         if rights.has_changed_since(signed.password_version) {
                             return Err(Refused::PasswordChanged);
                         }
@@ -134,11 +134,11 @@ impl Entrance {
     }
 }
 
-fn rights(standing: Standing) -> Result<Rights, Refused> {
-    match standing {
-        Standing::Allowed(rights) => Ok(rights),
-        Standing::NotAllowed => Err(Refused::NotAllowed),
-        Standing::Disabled => Err(Refused::Disabled),
+fn rights(authorization: Authorization) -> Result<Rights, Refused> {
+    match authorization {
+        Authorization::Allowed(rights) => Ok(rights),
+        Authorization::NotAllowed => Err(Refused::NotAllowed),
+        Authorization::Disabled => Err(Refused::Disabled),
     }
 }
 

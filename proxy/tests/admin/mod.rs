@@ -12,7 +12,7 @@ use bindproxy::admin::api::{
     AdminApi, BindCounts, CacheReport, ExplainedEntry, Explanation, FlushReport, FlushRequest, ListenerReport,
     LockedAccounts, Offender, Offenders, Report, SprayReport, StatusReport, Unresolved, UpstreamReport,
 };
-use bindproxy::admin::reach::{CheckReport, CheckResult, Finding};
+use bindproxy::admin::connectivity::{CheckFinding, CheckReport, CheckResult};
 use bindproxy::admin::{AdminState, LAST_ANSWERS, SharedToken, serve};
 use bindproxy::cli::ask::{Verb, run_verb};
 use bindproxy::cli::{AdminArgs, Outcome, Output};
@@ -177,8 +177,8 @@ impl AdminApi for BindCache {
 
     fn check(&self) -> Awaited<'_, CheckReport> {
         let down = self.unreachable.lock().clone();
-        let good = Finding { result: CheckResult::Good, about: "dc1 (dc1:636)".to_owned(), message: None };
-        let failed = |server: String| Finding {
+        let good = CheckFinding { result: CheckResult::Good, about: "dc1 (dc1:636)".to_owned(), message: None };
+        let failed = |server: String| CheckFinding {
             result: CheckResult::Failed,
             about: server,
             message: Some("no answer; correct host".to_owned()),

@@ -20,7 +20,7 @@ use super::{Api, hints, merge_explain};
 use crate::admin::api::{
     AccountReport, Explanation, LockedAccount, LockedAccounts, Offender, Person, Place, Product, Refusals, Unresolved,
 };
-use crate::admin::finding::{Account, Diagnosis, Failures, History, Protection, Record, WrongPassword};
+use crate::admin::finding::{Account, Coverage, Diagnosis, Failures, History, Protection, WrongPassword};
 use crate::admin::words::shortened;
 
 impl Api {
@@ -62,7 +62,7 @@ impl Api {
             self.records(&sought),
             self.spray_refusal(keys)
         );
-        let Recorded { mut devices, record, has_overflowed } =
+        let Recorded { mut devices, coverage, has_overflowed } =
             records.pop().ok_or(Unresolved::Nobody { similar: Vec::new() })?;
         self.describe(&mut devices).await;
         for device in &mut devices {
@@ -96,7 +96,7 @@ impl Api {
             merged.nodes.iter_mut().for_each(|node| node.known_good = false);
         }
         let history = self.history(sought[0].id);
-        let failures = Failures { devices, remembered: remembered(&merged), last_login, record, history };
+        let failures = Failures { devices, remembered: remembered(&merged), last_login, coverage, history };
         let places = hints::places(&self.settings.load().config.elsewhere, person.as_ref(), first);
         let name = person.as_ref().map_or(first, |person| person.name());
         let is_latest = |refusal| last_login.is_none_or(|login| refusal < login);
@@ -161,8 +161,8 @@ impl Api {
         let holds_back_new = self.settings.load().config.soft_lockout.is_some();
         merged.next =
             self.describe_next_bind(&merged.entries, Refusals { holds_back_new, ..Refusals::default() }, None, false);
-        let (record, history) = (found.record, History::default());
-        let failures = Failures { devices, remembered: remembered(&merged), last_login: None, record, history };
+        let (coverage, history) = (found.coverage, History::default());
+        let failures = Failures { devices, remembered: remembered(&merged), last_login: None, coverage, history };
         let account = accounts::without_state(&self.directory_lookup(), Account::Nameless);
         Ok(concluded(merged, &name, &Diagnosis::of(&account, &failures), &failures, &[]))
     }
@@ -181,13 +181,13 @@ impl Api {
         let mut accounts = Vec::with_capacity(found.len());
         for ((LockedEntry { person, names: _, state }, sought), recorded) in found.into_iter().zip(sought).zip(records)
         {
-            let Recorded { mut devices, record, has_overflowed: _ } = recorded;
+            let Recorded { mut devices, coverage, has_overflowed: _ } = recorded;
             self.describe(&mut devices).await;
             // Every member has all wrong passwords, so the others are not asked for them.
             let cached = self.cached(NameQuery::Keys(&sought.keys));
             let remembered = cached.iter().flat_map(|cached| &cached.entries).map(WrongPassword::from).collect();
             let last_login = cached.and_then(|cached| cached.last_good);
-            let failures = Failures { devices, remembered, last_login, record, history: self.history(sought.id) };
+            let failures = Failures { devices, remembered, last_login, coverage, history: self.history(sought.id) };
             let mut account = self.account_report(&state, &upstream, last_login);
             if let Some(stop) = &mut account.stop {
                 hints::describe_stop(stop, &self.settings.load(), Some(&person), &person.dn);
@@ -286,9 +286,9 @@ fn concluded(
         note: diagnosis.note(),
         stop: diagnosis.account.stop().cloned(),
         elsewhere: diagnosis.elsewhere(places),
-        recorded_for_seconds: match failures.record {
-            Record::Exact(time) => Some(time.as_secs()),
-            Record::Untold(_) | Record::Nameless => None,
+        recorded_for_seconds: match failures.coverage {
+            Coverage::Exact(time) => Some(time.as_secs()),
+            Coverage::Untold(_) | Coverage::Nameless => None,
         },
         // Of the names of an account, the log shows the one that clients send.
         short_hash: failures.devices.first().map_or(merged.short_hash, |device| device.short_hash.clone()),

@@ -14,7 +14,7 @@ use crate::admin::api::{
     AccountRecords, AdminApi, BindCounts, CacheReport, Explanation, FlushReport, FlushRequest, ListenerReport,
     LockedAccounts, Offender, Offenders, Report, SprayReport, StatusReport, Unresolved,
 };
-use crate::admin::reach::{CheckReport, reach, sick_servers};
+use crate::admin::connectivity::{CheckReport, check_connectivity, sick_servers};
 use crate::cluster::peers::{Awaited, Gathered, Peers};
 use crate::config::SearchRule;
 use crate::relay::Relays;
@@ -326,7 +326,7 @@ impl AdminApi for Api {
     fn check(&self) -> Awaited<'_, CheckReport> {
         Box::pin(async {
             let settings = self.settings.load_full();
-            let mut report = reach(&self.shared.dialer, &settings, &self.relays, LOOK_LIMIT).await;
+            let mut report = check_connectivity(&self.shared.dialer, &settings, &self.relays, LOOK_LIMIT).await;
             report.findings.extend(sick_servers(&settings.targets));
             report
         })

@@ -15,7 +15,7 @@ use super::pasted::folded;
 use super::query::{Hex, Query, Wanted, milliseconds};
 use super::{Answers, Api};
 use crate::admin::api::Offender;
-use crate::admin::finding::Record;
+use crate::admin::finding::Coverage;
 use crate::metrics::{BindDecision, BindResult};
 use crate::worker::Shared;
 
@@ -32,7 +32,7 @@ pub(super) struct Sought {
 /// What the members have recorded about one account.
 pub(super) struct Recorded {
     pub(super) devices: Vec<Offender>,
-    pub(super) record: Record,
+    pub(super) coverage: Coverage,
     /// True if a full table has lost devices of the last day.
     pub(super) has_overflowed: bool,
 }
@@ -57,7 +57,7 @@ impl Api {
         let query = Query::Offenders { limit: MAX_PAIRS, wanted: Some(wanted), within_seconds: None };
         let Answers { mut views, missing } = self.ask_all(&query, own).await;
         let devices = self.merge_devices(&mut views, Vec::new()).offenders;
-        Found { devices, record: record(&views, missing), views: views.into_iter().map(|(_, view)| view).collect() }
+        Found { devices, coverage: coverage(&views, missing), views: views.into_iter().map(|(_, view)| view).collect() }
     }
 }
 
@@ -66,7 +66,7 @@ pub(super) struct Found {
     /// May include devices that were not asked for: a member of an earlier release ignores the filter in the query, and
     /// sends its busiest devices.
     pub(super) devices: Vec<Offender>,
-    pub(super) record: Record,
+    pub(super) coverage: Coverage,
     views: Vec<View>,
 }
 
@@ -79,7 +79,7 @@ impl Found {
             |device: &&Offender| device.short_hash.parse().is_ok_and(|ShortHash(short)| names.contains(&short));
         Recorded {
             devices: self.devices.iter().filter(is_own).cloned().collect(),
-            record: self.record.clone(),
+            coverage: self.coverage.clone(),
             has_overflowed: self.views.iter().any(View::lacks_active_pairs),
         }
     }
@@ -114,12 +114,12 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
 
 /// Says how far back the members' tables of devices are complete. That is the shortest time of any member, and it is
 /// known only if every member has answered and reported its own.
-fn record(views: &[(String, View)], mut incomplete_nodes: Vec<String>) -> Record {
+fn coverage(views: &[(String, View)], mut incomplete_nodes: Vec<String>) -> Coverage {
     incomplete_nodes.extend(views.iter().filter(|(_, view)| view.complete.is_none()).map(|(node, _)| node.clone()));
     let extents = || views.iter().filter_map(|(_, view)| view.complete);
     match extents().map(|complete| complete.for_milliseconds).min() {
-        _ if extents().any(|complete| complete.has_nameless) => Record::Nameless,
-        Some(shortest) if incomplete_nodes.is_empty() => Record::Exact(Duration::from_millis(shortest)),
-        Some(_) | None => Record::Untold(incomplete_nodes),
+        _ if extents().any(|complete| complete.has_nameless) => Coverage::Nameless,
+        Some(shortest) if incomplete_nodes.is_empty() => Coverage::Exact(Duration::from_millis(shortest)),
+        Some(_) | None => Coverage::Untold(incomplete_nodes),
     }
 }

@@ -31,7 +31,7 @@ pub use status::{
 };
 pub use stop::{StopReport, StoppedSource};
 
-use super::reach::CheckReport;
+use super::connectivity::CheckReport;
 use crate::cluster::peers::Awaited;
 use crate::config::SearchRule;
 

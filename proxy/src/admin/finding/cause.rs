@@ -4,9 +4,9 @@ use std::cmp::Reverse;
 
 use bindproxy_core::stats::ACTIVE_FOR;
 
-use super::failures::{Failures, Record, failures_needed};
+use super::external_failures::{self, Period};
+use super::failures::{Coverage, Failures, failures_needed};
 use super::repeats::{OldPasswords, Recent};
-use super::surplus::{self, Period};
 use crate::admin::api::{AccountReport, Offender, SourceKey};
 
 /// What has happened lately to an account that is not known to be locked.
@@ -16,7 +16,7 @@ pub(super) enum Seen<'a> {
     OldPassword(OldPasswords<'a>),
     /// Too few to tell more than the time since the last one, in seconds.
     Few(u64),
-    Nothing(&'a Record),
+    Nothing(&'a Coverage),
 }
 
 /// The cause of a lock.
@@ -33,7 +33,7 @@ pub(super) enum Cause<'a> {
         has_later_ones: bool,
     },
     /// No failure is known, and the record does not cover the time in question.
-    Unknown(&'a Record),
+    Unknown(&'a Coverage),
 }
 
 impl Cause<'_> {
@@ -55,13 +55,13 @@ impl Failures {
         let failed = recent.devices.iter().filter(|device| device.forwarded > 0 || !device.only_held_back);
         let ages = failed.map(|device| device.last_seen_seconds_ago);
         let last = ages.chain(recent.remembered.iter().map(|password| password.age_seconds)).min();
-        last.map_or(Seen::Nothing(&self.record), Seen::Few)
+        last.map_or(Seen::Nothing(&self.coverage), Seen::Few)
     }
 
     /// `has_one_server`: a login resets the counter only at the server that it reaches.
     pub(super) fn cause(&self, lock: &AccountReport, has_one_server: bool) -> Cause<'_> {
         let period = Period::of(lock, self, has_one_server);
-        let mut recent = Recent::within(self, period.reach.as_secs());
+        let mut recent = Recent::within(self, period.max_age.as_secs());
 
         // A locked account refuses the right password too, so that its owner looks like a device with an old one.
         let has_later_ones = recent.devices.iter().any(|device| period.is_after_lock(device.first_seen_seconds_ago));
@@ -71,7 +71,7 @@ impl Failures {
         let passed = of_devices.max(remembered.iter().map(|password| u64::from(password.failures)).sum());
         // Alice mistyped at the webmail last week, and tries it three times now that the Wi-Fi has locked her out. The
         // webmail's total would explain the lock, but none of it is among the failures that the directory counts.
-        let forwarded = surplus::forwarded(self, &period);
+        let forwarded = external_failures::forwarded(self, &period);
         let passed = passed.min(forwarded);
         let needed = u64::from(failures_needed(lock));
 
@@ -79,14 +79,14 @@ impl Failures {
         let is_repeated = old.devices > 0 || remembered.iter().any(|password| password.failures > 1);
         if passed >= needed {
             if is_repeated && recent.are_all_from_devices() { Cause::OldPassword(old) } else { Cause::Guesses }
-        } else if forwarded >= needed && self.history.refused_at_lock.is_some_and(|age| age < period.reach) {
+        } else if forwarded >= needed && self.history.refused_at_lock.is_some_and(|age| age < period.max_age) {
             Cause::RefusedAtLock
         } else if !devices.is_empty() || !remembered.is_empty() || forwarded > 0 {
             Cause::TooFew
-        } else if period.is_covered_by(&self.record) {
+        } else if period.is_covered_by(&self.coverage) {
             Cause::Elsewhere { has_later_ones }
         } else {
-            Cause::Unknown(&self.record)
+            Cause::Unknown(&self.coverage)
         }
     }
 
@@ -111,7 +111,7 @@ impl Failures {
 
         // A device has one total, however long ago its failures were. Alice's phone may have cost one last week and has been
         // refused here since, so an earlier device is named only if the new ones do not explain the lock.
-        let is_earlier = |device: &Offender| device.first_seen_seconds_ago >= period.reach.as_secs();
+        let is_earlier = |device: &Offender| device.first_seen_seconds_ago >= period.max_age.as_secs();
         devices.sort_by_key(|device| (is_earlier(device), !fits_cause(device), Reverse(device.checked_failures())));
         let mut unexplained = u64::from(failures_needed(lock));
         let mut sources = Vec::new();

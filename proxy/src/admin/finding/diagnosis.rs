@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 
 use super::account::{Account, Protection};
 use super::cause::{Cause, Seen};
+use super::external_failures::ExternalFailures;
 use super::failures::Failures;
-use super::surplus::Surplus;
 use crate::admin::api::{AccountReport, Finding, HeldBack, Offender, Refusals, Remedy};
 
 /// Why somebody can or cannot log in, with the evidence for it.
@@ -17,7 +17,7 @@ pub struct Diagnosis<'a> {
     pub(super) case: Case<'a>,
     pub refusals: Refusals,
     /// Set if failures seem to have come another way.
-    pub(super) surplus: Option<Surplus<'a>>,
+    pub(super) external: Option<ExternalFailures<'a>>,
     pub(super) may_lack_repeats: bool,
 }
 
@@ -105,8 +105,8 @@ impl<'a> Diagnosis<'a> {
     pub fn of(account: &'a Account, failed: &'a Failures) -> Self {
         let case = Case::of(account, failed);
         let is_explained = matches!(&case, Case::Locked(_, cause) if cause.is_known());
-        let surplus = Surplus::of(account, failed).filter(|_| !is_explained);
-        Self { account, failed, case, refusals: account.refusals(), surplus, may_lack_repeats: false }
+        let external = ExternalFailures::of(account, failed).filter(|_| !is_explained);
+        Self { account, failed, case, refusals: account.refusals(), external, may_lack_repeats: false }
     }
 
     /// Adds what the soft lockout does with a name whose account is missing or hidden. It counts those failures itself.

@@ -1,8 +1,8 @@
 //! Puts into words that failures have come another way, and where to look for them.
 
 use super::diagnosis::{Case, Diagnosis};
-use super::failures::Record;
-use super::surplus::{Counter, Surplus};
+use super::external_failures::{Counter, ExternalFailures};
+use super::failures::Coverage;
 use crate::admin::api::{Elsewhere, Place, Product};
 use crate::admin::words::{counted, number};
 
@@ -10,14 +10,14 @@ impl Diagnosis<'_> {
     /// Returns the numbers behind the sentence, if the directory has counted failures that no member knows of.
     #[must_use]
     pub fn elsewhere(&self, places: &[Place]) -> Option<Elsewhere> {
-        let surplus = self.surplus?;
+        let external = self.external?;
         Some(Elsewhere {
-            directory_failures: match surplus.counter {
+            directory_failures: match external.counter {
                 Counter::Exactly(count) | Counter::AtLeast(count) => Some(count),
                 Counter::Hidden | Counter::Expired => None,
             },
-            known_failures: surplus.forwarded,
-            incomplete: surplus.gap.map(Record::gap),
+            known_failures: external.forwarded,
+            incomplete: external.gap.map(Coverage::gap),
             places: places.to_vec(),
         })
     }
@@ -25,18 +25,18 @@ impl Diagnosis<'_> {
     /// Returns the steps that lead to failures which are not known here.
     pub(super) fn steps_elsewhere(&self, places: &[Place]) -> Vec<String> {
         let has_unexplained_lock = matches!(&self.case, Case::Locked(_, cause) if !cause.is_known());
-        let mut steps: Vec<String> = self.surplus.iter().flat_map(|_| places).map(look_at).collect();
-        if has_unexplained_lock || (self.surplus.is_some() && places.is_empty()) {
+        let mut steps: Vec<String> = self.external.iter().flat_map(|_| places).map(look_at).collect();
+        if has_unexplained_lock || (self.external.is_some() && places.is_empty()) {
             steps.push(look_at_log(self.account.product()).to_owned());
         }
-        if let Some(record) = self.surplus.and_then(|surplus| surplus.gap) {
-            steps.push(format!("The failures may have come through bindproxy all the same: {}.", record.gap()));
+        if let Some(coverage) = self.external.and_then(|external| external.gap) {
+            steps.push(format!("The failures may have come through bindproxy all the same: {}.", coverage.gap()));
         }
         steps
     }
 }
 
-impl Surplus<'_> {
+impl ExternalFailures<'_> {
     /// Returns both numbers, as a clause.
     pub(super) fn in_words(self) -> Option<String> {
         let count = match self.counter {

@@ -20,7 +20,7 @@ pub struct Failures {
     pub remembered: Vec<WrongPassword>,
     /// The time since the last login, if its password is still known as right.
     pub last_login: Option<Duration>,
-    pub record: Record,
+    pub coverage: Coverage,
     pub history: History,
 }
 
@@ -73,7 +73,7 @@ impl From<&ExplainedEntry> for WrongPassword {
 
 /// How complete the tables of devices are.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Record {
+pub enum Coverage {
     /// Every member has every failure of this last stretch of time.
     Exact(Duration),
     /// These members did not answer, or have a version that does not tell.
@@ -82,7 +82,7 @@ pub enum Record {
     Nameless,
 }
 
-impl Record {
+impl Coverage {
     /// Says why it may lack a failure.
     pub(super) fn gap(&self) -> String {
         match self {

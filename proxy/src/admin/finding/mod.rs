@@ -7,17 +7,17 @@ mod account;
 mod cause;
 mod diagnosis;
 mod elsewhere;
+mod external_failures;
 mod failures;
 mod history;
 mod repeats;
 mod right_after_all;
 mod sentence;
 mod stop;
-mod surplus;
 
 pub use account::{Account, Protection};
 pub use diagnosis::Diagnosis;
-pub use failures::{Failures, Record, WrongPassword};
+pub use failures::{Coverage, Failures, WrongPassword};
 pub use history::{HeldBackPassword, History};
 
 #[cfg(test)]

@@ -3,9 +3,9 @@
 use super::account::Account;
 use super::cause::{Cause, Seen};
 use super::diagnosis::{Bar, Case, Diagnosis, Unknown};
-use super::failures::Record;
+use super::external_failures::ExternalFailures;
+use super::failures::Coverage;
 use super::repeats::{OldPassword, OldPasswords};
-use super::surplus::Surplus;
 use crate::admin::api::{AccountReport, HeldBack, Offender, Place, Product, Remedy};
 use crate::admin::words::{capitalised, counted, length, shortened};
 
@@ -25,7 +25,7 @@ impl Diagnosis<'_> {
     }
 
     fn sentence_with_numbers(&self, who: &str) -> String {
-        let numbers = self.surplus.and_then(Surplus::in_words);
+        let numbers = self.external.and_then(ExternalFailures::in_words);
         if let Some(stop) = self.account.stop() {
             let numbers = numbers.map(|numbers| format!(" {}.", capitalised(&numbers))).unwrap_or_default();
             return format!("{}{numbers}", self.sentence_of_stop(stop, who));
@@ -45,7 +45,7 @@ impl Diagnosis<'_> {
     pub(super) fn sentence_of_case(&self, who: &str) -> String {
         match &self.case {
             Case::Open(Seen::Few(_) | Seen::Nothing(_)) if self.may_lack_repeats => {
-                format!("{who} can log in. No old password is known, but {}.", self.failed.record.gap())
+                format!("{who} can log in. No old password is known, but {}.", self.failed.coverage.gap())
             }
             Case::Open(seen) => open_account(who, seen) + &self.shadow_warning(seen),
             Case::Unknown(unknown, seen) => unknown_account(*unknown, who, seen) + &self.shadow_warning(seen),
@@ -166,7 +166,7 @@ impl Diagnosis<'_> {
                 steps.last_mut().into_iter().for_each(|step| step.push_str(" Nothing has to be unlocked."));
                 steps
             }
-            Case::Open(Seen::Nothing(_)) if self.surplus.is_some() => Vec::new(),
+            Case::Open(Seen::Nothing(_)) if self.external.is_some() => Vec::new(),
             Case::Open(seen) => about(seen, who),
             Case::Unknown(_, seen) => {
                 [one("Look at the account in the directory, and unlock it if it is locked."), about(seen, who)].concat()
@@ -319,7 +319,7 @@ fn in_words(cause: &Cause<'_>) -> String {
         Cause::TooFew => "the failures known here are too few to have caused that".to_owned(),
         Cause::Elsewhere { has_later_ones: true } => "no failure passed here before the lock".to_owned(),
         Cause::Elsewhere { .. } => "no failure passed here".to_owned(),
-        Cause::Unknown(record) => format!("the cause is not known: {}", record.gap()),
+        Cause::Unknown(coverage) => format!("the cause is not known: {}", coverage.gap()),
     }
 }
 
@@ -332,10 +332,10 @@ fn about(seen: &Seen<'_>, who: &str) -> Vec<String> {
             [find(old), vec![enter]].concat()
         }
         Seen::Few(seconds) => vec![format!("A login failed {} ago. Ask {who} to try again.", length(*seconds))],
-        Seen::Nothing(Record::Exact(time)) => {
+        Seen::Nothing(Coverage::Exact(time)) => {
             look(format!("no failure of this name passed here in the last {}", length(time.as_secs().min(24 * 3600))))
         }
-        Seen::Nothing(record) => look(format!("no failure of this name is known, but {}", record.gap())),
+        Seen::Nothing(coverage) => look(format!("no failure of this name is known, but {}", coverage.gap())),
     }
 }
 

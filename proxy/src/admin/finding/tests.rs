@@ -47,7 +47,7 @@ fn failed(devices: &[Offender], remembered: &[u32]) -> Failures {
             })
             .collect(),
         last_login: None,
-        record: Record::Exact(Duration::from_secs(2 * HOUR)),
+        coverage: Coverage::Exact(Duration::from_secs(2 * HOUR)),
         history: History::default(),
     }
 }
@@ -162,8 +162,8 @@ fn the_cause_of_a_lock() {
     const GUESSES: &str = ", by different passwords.";
     const OLD: &str = ", by a device with an old password.";
     const TOO_FEW: &str = ". The directory counts 3 failures, and bindproxy knows of 1. The failures known here are too few to have caused that.";
-    let with = |record| Failures { record, ..failed(&[], &[]) };
-    let lately = || with(Record::Exact(Duration::from_secs(180)));
+    let with = |coverage| Failures { coverage, ..failed(&[], &[]) };
+    let lately = || with(Coverage::Exact(Duration::from_secs(180)));
     let yesterday = Offender { first_seen_seconds_ago: 9 * HOUR, last_seen_seconds_ago: HOUR, ..device(0, 5, 5) };
     for (why, failed, expected) in [
         ("guesses", failed(&[device(0, 3, 3)], &[1, 1, 1]), GUESSES),
@@ -205,12 +205,12 @@ fn the_cause_of_a_lock() {
         ),
         (
             "a silent member",
-            with(Record::Untold(vec!["corp-2".to_owned()])),
+            with(Coverage::Untold(vec!["corp-2".to_owned()])),
             ". The cause is not known: the record of corp-2 is missing.",
         ),
         (
             "SASL",
-            with(Record::Nameless),
+            with(Coverage::Nameless),
             ". The cause is not known: SASL logins have failed here, and bindproxy does not see their names.",
         ),
     ] {

@@ -2,11 +2,11 @@
 
 use bindproxy_terminal::whole;
 
-use crate::admin::reach::{CheckReport, CheckResult, Finding};
+use crate::admin::connectivity::{CheckFinding, CheckReport, CheckResult};
 
 /// Formats a line for each finding: `ok`, or `WARN` or `FAIL` with the reason.
 pub fn check(report: &CheckReport) -> String {
-    let line = |finding: &Finding| {
+    let line = |finding: &CheckFinding| {
         let sign = match finding.result {
             CheckResult::Good => "ok  ",
             CheckResult::Warning => "WARN",

@@ -10,7 +10,7 @@ use crate::metrics::{Operation, UpstreamResult};
 use crate::refusal::{ErrorAnswer, Refusal};
 use crate::upstream::connection::{ExchangeError, PolicyControl};
 use crate::upstream::pool::{CheckoutError, Need};
-use crate::upstream::routing::bind_report::BindOutcome;
+use crate::upstream::routing::bind_report::ForwardedBind;
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 use crate::upstream::shared::queue::Serial;
@@ -63,7 +63,7 @@ impl BindExchange<'_> {
         let verdict =
             exchanged.as_ref().ok().and_then(|(message, answer)| Verdict::from_response(message, answer).ok());
         let result = exchanged.as_ref().map(|_| verdict.as_ref());
-        let outcome = BindOutcome { bind, result, answers_before, adds_password_policy: adds };
+        let outcome = ForwardedBind { bind, result, answers_before, adds_password_policy: adds };
         let has_rule = |verdict: &Verdict| worker.shared.gate.cache().has_rule_for(verdict);
         worker.pool.routing.report_bind(&attached, &outcome, has_rule);
         let metrics = &attached.target().metrics;

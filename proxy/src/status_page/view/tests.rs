@@ -11,7 +11,7 @@ use crate::admin::api::{
     AccountReport, DayReport, DirectoryReport, Elsewhere, ExplainedEntry, Explanation, HeldBack, LockedAccount,
     LockedAccounts, Offender, Offenders, People, Person, Place, Report, StatusReport, Unresolved, UpstreamReport,
 };
-use crate::admin::finding::{Account, Diagnosis, Failures, History, Record};
+use crate::admin::finding::{Account, Coverage, Diagnosis, Failures, History};
 use crate::cluster::peers::{ClusterReport, MemberReport, MemberStanding};
 use crate::status_page::cookie::Role;
 use crate::status_page::visitor::Visitor;
@@ -57,12 +57,12 @@ fn account(locked_for_seconds: Option<u64>) -> AccountReport {
 }
 
 fn failures(devices: &[Offender]) -> Failures {
-    let record = Record::Exact(Duration::from_secs(7 * DAY));
+    let coverage = Coverage::Exact(Duration::from_secs(7 * DAY));
     Failures {
         devices: devices.to_vec(),
         remembered: Vec::new(),
         last_login: None,
-        record,
+        coverage,
         history: History::default(),
     }
 }

@@ -20,7 +20,7 @@ use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 
 /// A bind that was sent, and what came of it.
-pub struct BindOutcome<'a> {
+pub struct ForwardedBind<'a> {
     pub bind: &'a Bind,
     /// `Ok(None)` if the answer is not a readable LDAPResult.
     pub result: Result<Option<&'a Verdict>, &'a ExchangeError>,
@@ -35,7 +35,7 @@ impl Routing {
     pub fn report_bind(
         &self,
         own: &ExclusiveConnection,
-        outcome: &BindOutcome<'_>,
+        outcome: &ForwardedBind<'_>,
         has_rule: impl FnOnce(&Verdict) -> bool,
     ) {
         let (target, address, bind) = (own.target(), own.address(), outcome.bind);
@@ -63,7 +63,7 @@ impl Routing {
     }
 
     #[cold]
-    fn report_unanswered(&self, own: &ExclusiveConnection, outcome: &BindOutcome<'_>, error: &ExchangeError) {
+    fn report_unanswered(&self, own: &ExclusiveConnection, outcome: &ForwardedBind<'_>, error: &ExchangeError) {
         let (target, address, bind) = (own.target(), own.address(), outcome.bind);
         let (targets, now) = (self.targets(), self.now());
         if let ExchangeError::Timeout(limit) = *error {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 
-use crate::admin::{reach, text};
+use crate::admin::{connectivity, text};
 use crate::cli::Outcome;
 use crate::clock::Clock;
 use crate::config::Loaded;
@@ -25,9 +25,9 @@ pub fn check(loaded: &Loaded, out: &mut impl Write) -> anyhow::Result<Outcome> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting")?;
     let dialer = Arc::new(Dialer::new(Clock::start()));
     let settings = runtime.block_on(settings.discovered(&dialer));
-    let mut report = runtime.block_on(reach::reach(&dialer, &settings, &relays, Duration::MAX));
+    let mut report = runtime.block_on(connectivity::check_connectivity(&dialer, &settings, &relays, Duration::MAX));
     runtime.block_on(checker::check_all_now(&dialer, &settings.targets));
-    report.findings.extend(reach::sick_servers(&settings.targets));
+    report.findings.extend(connectivity::sick_servers(&settings.targets));
     out.write_all(text::check(&report).as_bytes())?;
     Ok(if report.is_good() { Outcome::Done } else { Outcome::Fault })
 }

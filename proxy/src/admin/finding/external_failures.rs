@@ -7,23 +7,23 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use super::account::Account;
-use super::failures::{CLOCKS_DIFFER_SECONDS, Failures, Record, failures_needed};
+use super::failures::{CLOCKS_DIFFER_SECONDS, Coverage, Failures, failures_needed};
 use crate::admin::api::{AccountReport, Offender};
 
 /// One failure more is just a typo.
-const MIN_SURPLUS: u64 = 2;
+const MIN_EXTERNAL_FAILURES: u64 = 2;
 /// The history of an account has lost no failure of this last stretch of time, ...
-const HISTORY_REACH: Duration = Duration::from_secs(86_400);
+const HISTORY_MAX_AGE: Duration = Duration::from_secs(86_400);
 /// ... unless more wrong passwords than this have displaced it.
 const HISTORY_PASSWORDS: usize = 8;
 
 /// Proof that the directory has counted clearly more failures than the members know of.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Surplus<'a> {
+pub(super) struct ExternalFailures<'a> {
     pub(super) counter: Counter,
     pub(super) forwarded: u64,
     /// Set if the members may have forwarded more than they know.
-    pub(super) gap: Option<&'a Record>,
+    pub(super) gap: Option<&'a Coverage>,
 }
 
 /// The highest failure counter of any server.
@@ -38,7 +38,7 @@ pub(super) enum Counter {
     Expired,
 }
 
-impl<'a> Surplus<'a> {
+impl<'a> ExternalFailures<'a> {
     pub(super) fn of(account: &Account, failed: &'a Failures) -> Option<Self> {
         let Account::Read { reports, unread } = account else { return None };
         // The counters are never added up: replicas copy them, and the PDC emulator of Active Directory has the sum.
@@ -55,8 +55,8 @@ impl<'a> Surplus<'a> {
         };
         let period = Period::of(highest, failed, account.has_one_server());
         let forwarded = forwarded(failed, &period);
-        let gap = (!period.is_covered_by(&failed.record)).then_some(&failed.record);
-        let is_clear = u64::from(failures_needed(highest)) >= forwarded.saturating_add(MIN_SURPLUS);
+        let gap = (!period.is_covered_by(&failed.coverage)).then_some(&failed.coverage);
+        let is_clear = u64::from(failures_needed(highest)) >= forwarded.saturating_add(MIN_EXTERNAL_FAILURES);
         is_clear.then_some(Self { counter, forwarded, gap })
     }
 }
@@ -64,7 +64,7 @@ impl<'a> Surplus<'a> {
 /// The stretch of time from which a server's counter may have failures.
 pub(super) struct Period<'a> {
     /// Every failure that it counts is at most this old.
-    pub(super) reach: Duration,
+    pub(super) max_age: Duration,
     /// Set if the account is locked. The directory then refuses every password, and counts none.
     lock: Option<&'a AccountReport>,
     /// True unless the server shows that its last failure is a while ago.
@@ -85,14 +85,14 @@ impl<'a> Period<'a> {
             has_one_server && last_failure <= login.as_secs().saturating_add(CLOCKS_DIFFER_SECONDS)
         };
         let by_login = failed.history.last_success.filter(has_reset);
-        let reach = by_directory.into_iter().chain(by_login).min().unwrap_or(Duration::MAX);
+        let max_age = by_directory.into_iter().chain(by_login).min().unwrap_or(Duration::MAX);
         let may_have_fresh_failure = report.last_failure_seconds_ago.is_none_or(|ago| ago <= CLOCKS_DIFFER_SECONDS);
-        Self { reach, lock: Some(report).filter(|report| report.locked), may_have_fresh_failure }
+        Self { max_age, lock: Some(report).filter(|report| report.locked), may_have_fresh_failure }
     }
 
     /// Returns true if the tables of devices reach back to its beginning.
-    pub(super) fn is_covered_by(&self, record: &Record) -> bool {
-        matches!(record, Record::Exact(covered) if self.reach <= *covered)
+    pub(super) fn is_covered_by(&self, coverage: &Coverage) -> bool {
+        matches!(coverage, Coverage::Exact(covered) if self.max_age <= *covered)
     }
 
     /// Returns true if the account was certainly locked so many seconds ago.
@@ -102,11 +102,11 @@ impl<'a> Period<'a> {
     }
 
     fn contains(&self, age: Duration) -> bool {
-        age < self.reach && !self.is_after_lock(age.as_secs())
+        age < self.max_age && !self.is_after_lock(age.as_secs())
     }
 
     pub(super) fn overlaps(&self, device: &Offender) -> bool {
-        device.last_seen_seconds_ago <= self.reach.as_secs() && !self.is_after_lock(device.first_seen_seconds_ago)
+        device.last_seen_seconds_ago <= self.max_age.as_secs() && !self.is_after_lock(device.first_seen_seconds_ago)
     }
 }
 
@@ -123,7 +123,7 @@ pub(super) fn forwarded(failed: &Failures, period: &Period<'_>) -> u64 {
 /// The cache copies a failure to the other names of its account, so the names are not added up.
 fn by_cache(failed: &Failures, period: &Period<'_>) -> u64 {
     let mut by_name = HashMap::new();
-    for password in failed.remembered.iter().filter(|password| password.age_seconds < period.reach.as_secs()) {
+    for password in failed.remembered.iter().filter(|password| password.age_seconds < period.max_age.as_secs()) {
         *by_name.entry(password.name).or_default() += u64::from(password.failures);
     }
     by_name.into_values().max().unwrap_or(0)
@@ -133,7 +133,7 @@ fn by_cache(failed: &Failures, period: &Period<'_>) -> u64 {
 /// month and has been refused here since, and those five must not hide today's failures on the Wi-Fi.
 fn by_devices(failed: &Failures, period: &Period<'_>, has_dated_failure: bool) -> u64 {
     let is_quiet = !has_dated_failure && history_covers(failed, period);
-    let is_new = |device: &Offender| device.first_seen_seconds_ago < period.reach.as_secs();
+    let is_new = |device: &Offender| device.first_seen_seconds_ago < period.max_age.as_secs();
     // What another member has forwarded a moment ago is in its table, but may still be on its way to this history.
     let is_fresh =
         |device: &Offender| period.may_have_fresh_failure && device.last_seen_seconds_ago <= CLOCKS_DIFFER_SECONDS;
@@ -143,7 +143,7 @@ fn by_devices(failed: &Failures, period: &Period<'_>, has_dated_failure: bool) -
     let active = failed.devices.iter().filter(may_count);
     let of_active: u64 = active.map(|device| device.forwarded).sum();
 
-    let Record::Exact(recorded_for) = failed.record else { return of_active };
+    let Coverage::Exact(recorded_for) = failed.coverage else { return of_active };
     let outside = failed.history.refused.iter().filter(|age| **age < recorded_for && !period.contains(**age));
     let of_all: u64 = failed.devices.iter().map(|device| device.forwarded).sum();
     of_active.min(of_all.saturating_sub(outside.count() as u64))
@@ -153,14 +153,14 @@ fn by_devices(failed: &Failures, period: &Period<'_>, has_dated_failure: bool) -
 fn history_covers(failed: &Failures, period: &Period<'_>) -> bool {
     let refused = &failed.history.refused;
     // A member of an early release shares no history.
-    if matches!(failed.record, Record::Untold(_)) {
+    if matches!(failed.coverage, Coverage::Untold(_)) {
         return false;
     }
     // If a read fails, a try at the locked account is taken for a failure, and replaces the earlier one of its password.
     let may_have_replaced = refused.iter().any(|age| period.is_after_lock(age.as_secs()));
-    if may_have_replaced || failed.history.refused_at_lock.is_some_and(|age| age < period.reach) {
+    if may_have_replaced || failed.history.refused_at_lock.is_some_and(|age| age < period.max_age) {
         return false;
     }
-    refused.iter().any(|age| *age >= period.reach)
-        || (period.reach <= HISTORY_REACH && refused.len() <= HISTORY_PASSWORDS)
+    refused.iter().any(|age| *age >= period.max_age)
+        || (period.max_age <= HISTORY_MAX_AGE && refused.len() <= HISTORY_PASSWORDS)
 }

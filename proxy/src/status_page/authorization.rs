@@ -5,7 +5,7 @@ use bindproxy_core::account::{AccountState, AccountStatus, PasswordChange};
 use super::cookie::Role;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum Authorization {
     Allowed(Rights),
     /// The account matches neither filter, or is gone.
     NotAllowed,
@@ -20,7 +20,7 @@ pub(super) struct Rights {
     pub password_version: Option<u64>,
 }
 
-impl Standing {
+impl Authorization {
     /// `state` is `None` if the directory does not show it.
     pub(super) fn of(role: Option<Role>, state: Option<&AccountState>) -> Self {
         match role {

@@ -45,12 +45,12 @@ const REFERRALS_IN_CLEAR_TEXT: &str = "they begin with ldap://, also for the cli
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CheckReport {
-    pub findings: Vec<Finding>,
+    pub findings: Vec<CheckFinding>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Finding {
+pub struct CheckFinding {
     pub result: CheckResult,
     /// A server, or one of its properties, such as `lockout at dc1`.
     pub about: String,
@@ -73,7 +73,7 @@ impl CheckReport {
     }
 }
 
-impl Finding {
+impl CheckFinding {
     fn good(about: String) -> Self {
         Self { result: CheckResult::Good, about, message: None }
     }
@@ -90,7 +90,12 @@ impl Finding {
 
 /// Asks all servers at the same time. Each connection and each answer may take `connectTimeoutSeconds`, or `longest` if
 /// that is shorter.
-pub async fn reach(dialer: &Arc<Dialer>, settings: &Settings, relays: &Relays, longest: Duration) -> CheckReport {
+pub async fn check_connectivity(
+    dialer: &Arc<Dialer>,
+    settings: &Settings,
+    relays: &Relays,
+    longest: Duration,
+) -> CheckReport {
     let (targets, named) = (&settings.targets, NamedEntries::of(&settings.config));
     let limit = targets.policy.connect_timeout_seconds.duration().min(longest);
     let is_ldaps = |listener: &Listener| listener.tls == ListenerTls::LDAPS;
@@ -109,11 +114,12 @@ pub async fn reach(dialer: &Arc<Dialer>, settings: &Settings, relays: &Relays, l
     for asking in asked {
         findings.extend(asking.await.unwrap_or_else(|error| vec![task_failed(&error)]));
     }
-    findings.extend(targets.different_directories().map(|problem| Finding::failed("upstreams".to_owned(), &problem)));
+    findings
+        .extend(targets.different_directories().map(|problem| CheckFinding::failed("upstreams".to_owned(), &problem)));
     for (place, asking) in relayed {
         findings.push(match asking.await {
-            Ok(Ok(())) => Finding::good(place),
-            Ok(Err(error)) => Finding::failed(place, &error.with_remedy()),
+            Ok(Ok(())) => CheckFinding::good(place),
+            Ok(Err(error)) => CheckFinding::failed(place, &error.with_remedy()),
             Err(error) => task_failed(&error),
         });
     }
@@ -126,7 +132,7 @@ pub async fn reach(dialer: &Arc<Dialer>, settings: &Settings, relays: &Relays, l
 
 /// Returns a warning for each address that the health checks have found sick, or would if clients used a suffix.
 #[must_use]
-pub fn sick_servers(targets: &Targets) -> Vec<Finding> {
+pub fn sick_servers(targets: &Targets) -> Vec<CheckFinding> {
     const SKIPPED: &str = "the proxy skips it while another server is healthy";
     let mut findings = Vec::new();
     for target in targets.iter() {
@@ -139,26 +145,28 @@ pub fn sick_servers(targets: &Targets) -> Vec<Finding> {
                 (None, None) => continue,
             };
             let place = address.socket.filter(|_| listed.len() > 1).map(|socket| format!(" at {socket}"));
-            findings
-                .push(Finding::warning(format!("health of {}{}", target.name, place.unwrap_or_default()), &message));
+            findings.push(CheckFinding::warning(
+                format!("health of {}{}", target.name, place.unwrap_or_default()),
+                &message,
+            ));
         }
     }
     findings
 }
 
-fn expiring_pin(Pin { field, validity }: &Pin) -> Finding {
+fn expiring_pin(Pin { field, validity }: &Pin) -> CheckFinding {
     let message = format!(
         "the pinned certificate of {} expires at {}, and a renewal will break the pin, because no other certificate is \
          accepted; add the new one to this file before the server uses it",
         validity.subject,
         rfc3339(validity.not_after_unix)
     );
-    Finding::warning(field.clone(), &message)
+    CheckFinding::warning(field.clone(), &message)
 }
 
 /// Without this folder the proxy starts and logins work, but it forgets everything in a restart. On a new host it is
 /// missing until systemd has started the service once.
-fn missing_state_folder(config: &Config) -> Option<Finding> {
+fn missing_state_folder(config: &Config) -> Option<CheckFinding> {
     let folder =
         config.cache.state_file.as_ref()?.parent().filter(|folder| matches!(folder.try_exists(), Ok(false)))?;
     let message = format!(
@@ -166,19 +174,19 @@ fn missing_state_folder(config: &Config) -> Option<Finding> {
          as the systemd unit does for /var/lib/bindproxy",
         folder.display()
     );
-    Some(Finding::warning("cache.stateFile".to_owned(), &message))
+    Some(CheckFinding::warning("cache.stateFile".to_owned(), &message))
 }
 
-fn audit_file(config: &Config) -> Option<Finding> {
+fn audit_file(config: &Config) -> Option<CheckFinding> {
     let Problem { path, cause, remedy, files: _ } = unwritable_audit_file(config)?;
-    Some(Finding::warning(path, &format!("{cause}; {remedy}")))
+    Some(CheckFinding::warning(path, &format!("{cause}; {remedy}")))
 }
 
 /// Returns what the last lookup for an upstream with `discover` has found.
-fn discovery_findings(upstream: &Endpoints) -> Vec<Finding> {
+fn discovery_findings(upstream: &Endpoints) -> Vec<CheckFinding> {
     let Some(listing) = upstream.listing() else { return Vec::new() };
     let about = format!("{} ({})", upstream.configured.name, listing.source.name());
-    let finding = |result, message| Finding { result, about: about.clone(), message: Some(message) };
+    let finding = |result, message| CheckFinding { result, about: about.clone(), message: Some(message) };
     let (found, result) = match listing.servers.len() {
         0 => (None, CheckResult::Failed),
         count => (Some(finding(CheckResult::Good, format!("servers found: {count}"))), CheckResult::Warning),
@@ -186,8 +194,8 @@ fn discovery_findings(upstream: &Endpoints) -> Vec<Finding> {
     found.into_iter().chain(listing.remarks().into_iter().map(|remark| finding(result, remark))).collect()
 }
 
-fn task_failed(error: &JoinError) -> Finding {
-    Finding::failed("this check".to_owned(), &error.to_string())
+fn task_failed(error: &JoinError) -> CheckFinding {
+    CheckFinding::failed("this check".to_owned(), &error.to_string())
 }
 
 async fn check_server(
@@ -198,7 +206,7 @@ async fn check_server(
     logins: &Logins,
     has_ldaps_listener: bool,
     limit: Duration,
-) -> Vec<Finding> {
+) -> Vec<CheckFinding> {
     let place = format!("{} ({})", target.upstream, target.endpoint);
     // Permits of their own, so that the check neither waits for the clients' connections nor counts towards their
     // limit.
@@ -207,20 +215,20 @@ async fn check_server(
         Ok(root) => root,
         Err(error) => {
             let message = diagnose(target, &error).map_or_else(|| error.to_string(), |fault| fault.detail);
-            return vec![Finding::failed(place, &message)];
+            return vec![CheckFinding::failed(place, &message)];
         }
     };
-    let mut findings = vec![Finding::good(place)];
+    let mut findings = vec![CheckFinding::good(place)];
     let suffixes = root.as_ref().map(policy_discovery::suffixes).unwrap_or_default();
     for problem in logins.check(dialer, targets, target, &suffixes, limit).await {
         let about = format!("logins at {}", target.name);
         findings.push(match problem {
-            LoginProblem::Failure(message) => Finding::failed(about, &message),
-            LoginProblem::Warning(message) => Finding::warning(about, &message),
+            LoginProblem::Failure(message) => CheckFinding::failed(about, &message),
+            LoginProblem::Warning(message) => CheckFinding::warning(about, &message),
         });
     }
     if has_ldaps_listener && !target.is_ldaps() && root.as_ref().is_some_and(check::is_domain_controller) {
-        findings.push(Finding::warning(format!("referrals of {}", target.name), REFERRALS_IN_CLEAR_TEXT));
+        findings.push(CheckFinding::warning(format!("referrals of {}", target.name), REFERRALS_IN_CLEAR_TEXT));
     }
     if target.hides_login() {
         let remedy = if targets.refuses_anonymous(target) {
@@ -229,12 +237,12 @@ async fn check_server(
             "insecureAllowAnonymous allows that".to_owned()
         };
         let about = format!("clients without a login at {}", target.name);
-        findings.push(Finding::warning(about, &format!("{WHO_AM_I_UNANSWERED}; {remedy}")));
+        findings.push(CheckFinding::warning(about, &format!("{WHO_AM_I_UNANSWERED}; {remedy}")));
     }
     if !targets.refuses_anonymous(target)
         && check::shows_people_to_anonymous(dialer, target, &targets.check_mark, limit).await
     {
-        findings.push(Finding::warning(format!("clients without a login at {}", target.name), ADDRESS_IS_TRUSTED));
+        findings.push(CheckFinding::warning(format!("clients without a login at {}", target.name), ADDRESS_IS_TRUSTED));
     }
     let mut directory = None;
     if let (Some(reader), Some(permit)) = (&targets.reader, permits.try_take()) {
@@ -242,7 +250,7 @@ async fn check_server(
         match unpooled_reads::survey(dialer, target, permit, reader, limit).await {
             Ok(surveyed) => {
                 let access = reader.access_to(&surveyed);
-                findings.push(Finding {
+                findings.push(CheckFinding {
                     result: match (&access.message, access.is_readable()) {
                         (None, _) => CheckResult::Good,
                         (Some(_), true) => CheckResult::Warning,
@@ -262,25 +270,25 @@ async fn check_server(
                     };
                     let missing = missing.await.unwrap_or_else(|error| vec![("bases and groups", error.to_string())]);
                     let warning = |(field, message): (_, String)| {
-                        Finding::warning(format!("{field} at {}", target.name), &message)
+                        CheckFinding::warning(format!("{field} at {}", target.name), &message)
                     };
                     findings.extend(missing.into_iter().map(warning));
                 }
             }
-            Err(error) => findings.push(Finding::failed(about, &error.to_string())),
+            Err(error) => findings.push(CheckFinding::failed(about, &error.to_string())),
         }
     }
     // The lockout is reported only if the directory could be read or the configuration has a lockout policy.
     if directory.is_some() || targets.lockout.is_some() {
         let safety = unpooled_reads::safety(targets, directory.as_deref());
-        findings.push(Finding {
+        findings.push(CheckFinding {
             result: if safety.is_safe() { CheckResult::Good } else { CheckResult::Warning },
             about: format!("lockout at {}", target.name),
             message: Some(safety.in_check()),
         });
     }
     if let Some(warning) = directory.as_ref().and_then(|directory| pdc_emulator::warning(targets, target, directory)) {
-        findings.push(Finding::warning(format!("priority of {}", target.name), &warning));
+        findings.push(CheckFinding::warning(format!("priority of {}", target.name), &warning));
     }
     let soft_lockout = targets.reader.as_ref().and_then(|reader| reader.soft_lockout.as_ref());
     if let Some((settings, directory)) = soft_lockout.zip(directory) {
@@ -296,7 +304,7 @@ async fn failing_searches(
     permit: Permit,
     reader: &Reader,
     limit: Duration,
-) -> Option<Finding> {
+) -> Option<CheckFinding> {
     let now = DirectoryTime::of_unix(dialer.clock.since_1970());
     let any_name = ["bindproxy-check".to_owned()];
     let searches = |directory: &Directory| {
@@ -313,21 +321,26 @@ async fn failing_searches(
     let message = format!(
         "`explain`, `offenders --locked`, the status page and audit events can miss people or locks: {problem}"
     );
-    Some(Finding::warning(format!("searches at {}", target.name), &message))
+    Some(CheckFinding::warning(format!("searches at {}", target.name), &message))
 }
 
 /// Says what the soft lockout sends under the strictest policy, and how many guesses that allows.
-fn soft_lockout_findings(settings: &SoftLockout, directory: &Directory, server: &str, in_shadow: bool) -> Vec<Finding> {
+fn soft_lockout_findings(
+    settings: &SoftLockout,
+    directory: &Directory,
+    server: &str,
+    in_shadow: bool,
+) -> Vec<CheckFinding> {
     let finding = |subject: &str, result, message: String| {
         let about = format!("{subject} at {server}");
         if in_shadow {
-            Finding {
+            CheckFinding {
                 result: CheckResult::Warning,
                 about,
                 message: Some(format!("only without shadow mode: {message}")),
             }
         } else {
-            Finding { result, about, message: Some(message) }
+            CheckFinding { result, about, message: Some(message) }
         }
     };
     let mut findings = Vec::new();
