@@ -30,7 +30,6 @@ pub mod listener;
 mod log_throttle;
 mod logged_name;
 pub mod metrics;
-pub mod mode;
 mod net;
 mod refusal;
 mod relay;

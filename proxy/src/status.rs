@@ -10,13 +10,11 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use bindproxy_config::AuditOutput;
 use bindproxy_core::time::ProcessTick;
+use bindproxy_help_desk::api::ModeReport;
+use bindproxy_help_desk::words::rfc3339;
 use bindproxy_status::StateFileReport;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
-
-use crate::mode::ModeReport;
 
 /// An event loop counts as stalled after this time without a heartbeat.
 pub const STALLED_AFTER: Duration = Duration::from_secs(10);
@@ -189,14 +187,6 @@ impl Status {
     }
 }
 
-/// Formats seconds since 1970 as a date and time in UTC (RFC 3339 section 5.6).
-#[must_use]
-pub fn rfc3339(unix_seconds: i64) -> String {
-    let date = OffsetDateTime::from_unix_timestamp(unix_seconds).ok().and_then(|date| date.format(&Rfc3339).ok());
-    // RFC 3339 has no year after 9999.
-    date.unwrap_or_else(|| format!("{unix_seconds} seconds after 1970"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -234,22 +224,5 @@ mod tests {
         assert_eq!(state.error.as_deref(), Some("upstreams[0].host: missing"));
         status.set_config("def", 1);
         assert_eq!((&status.config().error, &status.config().error_since), (&None, &None));
-    }
-
-    #[test]
-    fn dates_agree_with_known_ones() {
-        let known = [
-            (0, "1970-01-01T00:00:00Z"),
-            (951_782_400, "2000-02-29T00:00:00Z"),
-            (951_868_799, "2000-02-29T23:59:59Z"),
-            (1_709_251_199, "2024-02-29T23:59:59Z"),
-            (1_735_689_599, "2024-12-31T23:59:59Z"),
-            (1_795_269_538, "2026-11-21T13:58:58Z"),
-            (4_107_542_400, "2100-03-01T00:00:00Z"),
-            (-1, "1969-12-31T23:59:59Z"),
-        ];
-        for (unix, text) in known {
-            assert_eq!(rfc3339(unix), text);
-        }
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::account::{Directory, DirectoryTime, policy_discovery};
-use bindproxy_terminal::explanation;
-use serde::{Deserialize, Serialize};
+use bindproxy_help_desk::api::{CheckFinding, CheckReport, CheckResult};
+use bindproxy_help_desk::words::rfc3339;
 use tokio::task::JoinError;
 
 use super::guesses;
@@ -14,18 +14,16 @@ use super::logins::{LoginProblem, Logins};
 use super::named_entries::NamedEntries;
 use crate::config::{Config, Listener, ListenerTls, Pin, Problem, SoftLockout, unwritable_audit_file};
 use crate::relay::Relays;
-use crate::status::rfc3339;
-use crate::upstream::check;
 use crate::upstream::check::diagnosis::diagnose;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::connection::implicit_login::{WHO_AM_I_UNANSWERED, WHO_AM_I_UNANSWERED_REMEDY};
 use crate::upstream::discover::endpoints::Endpoints;
-use crate::upstream::pdc_emulator;
 use crate::upstream::reader::{ReadError, Reader};
 use crate::upstream::server::Target;
 use crate::upstream::server::permits::{Permit, Permits};
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads::{self, InquiryError};
+use crate::upstream::{check, pdc_emulator};
 use crate::worker::settings::Settings;
 
 /// A warning, not a failure: from this one host we cannot tell whether the directory lets everybody read accounts
@@ -40,53 +38,6 @@ const ADDRESS_IS_TRUSTED: &str = "they can read accounts from this host; if the 
 const REFERRALS_IN_CLEAR_TEXT: &str = "they begin with ldap://, also for the clients of an LDAPS listener, and a client \
                                        that follows one sends its password in clear text; write tls.mode: LDAPS at this \
                                        upstream";
-
-/// The answer to `/api/v1/check`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct CheckReport {
-    pub findings: Vec<CheckFinding>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct CheckFinding {
-    pub result: CheckResult,
-    /// A server, or one of its properties, such as `lockout at dc1`.
-    pub about: String,
-    /// The problem with its remedy, or a detail of what is good.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub message: Option<String>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CheckResult {
-    Good,
-    Warning,
-    Failed,
-}
-
-impl CheckReport {
-    #[must_use]
-    pub fn is_good(&self) -> bool {
-        self.findings.iter().all(|finding| finding.result != CheckResult::Failed)
-    }
-}
-
-impl CheckFinding {
-    fn good(about: String) -> Self {
-        Self { result: CheckResult::Good, about, message: None }
-    }
-
-    fn warning(about: String, message: &str) -> Self {
-        Self { result: CheckResult::Warning, ..Self::failed(about, message) }
-    }
-
-    /// Escapes `error`, which may contain text from the server.
-    fn failed(about: String, error: &str) -> Self {
-        Self { result: CheckResult::Failed, about, message: Some(explanation(error)) }
-    }
-}
 
 /// Asks all servers at the same time. Each connection and each answer may take `connectTimeoutSeconds`, or `longest` if
 /// that is shorter.

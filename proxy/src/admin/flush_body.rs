@@ -1,8 +1,7 @@
 //! Parses the body of `POST /api/v1/flush`: `{"name": "..."}` or `{"all": true}`, and nothing else.
 
+use bindproxy_help_desk::api::FlushRequest;
 use serde_json::Value;
-
-use super::api::FlushRequest;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BodyError {

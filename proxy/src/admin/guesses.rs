@@ -1,8 +1,8 @@
 //! Tells in `check --connect` how many guesses one account allows, with the soft lockout and without it.
 
 use bindproxy_core::account::{Lockout, LockoutPolicy, guess_rate};
+use bindproxy_help_desk::words::number;
 
-use super::words::number;
 use crate::config::SoftLockout;
 
 /// `lockout` is the strictest policy of the directory, if one is known.

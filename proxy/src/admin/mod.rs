@@ -8,7 +8,6 @@ mod audit_warning;
 pub(crate) mod auth;
 pub(crate) mod connections;
 pub mod connectivity;
-pub mod finding;
 pub mod flush_body;
 mod guesses;
 mod logins;
@@ -16,8 +15,6 @@ mod named_entries;
 pub mod query;
 mod routes;
 pub mod search_explanation;
-pub mod text;
-pub(crate) mod words;
 
 use std::sync::Arc;
 

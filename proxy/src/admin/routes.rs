@@ -9,15 +9,16 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use bindproxy_core::stats::days::MAX_DAYS;
+use bindproxy_help_desk::api::{ErrorReport, Unresolved};
+use bindproxy_help_desk::text;
+use bindproxy_help_desk::words::did_you_mean;
 use serde::Serialize;
 
-use super::api::{ErrorReport, Unresolved};
 use super::auth::{self, Local, Peer};
 use super::connections::Denied;
 use super::query::parameter;
 use super::search_explanation::{self, SearchQuery};
-use super::words::did_you_mean;
-use super::{AdminState, flush_body, text};
+use super::{AdminState, flush_body};
 use crate::refusal::Denial;
 
 const PATHS: [&str; 15] = [

@@ -2,7 +2,8 @@
 
 use bindproxy_core::search_cache::rule::{Identity, Mismatch, Rule};
 use bindproxy_core::search_cache::rule_set::{MAX_REQUEST_BYTES, depends_on_everything, may_be_kept};
-use serde::{Deserialize, Serialize};
+use bindproxy_help_desk::api::{CachedBy, PassedOver, SearchExplanation};
+use serde::Deserialize;
 
 use crate::codec::search::{Filter, Scope, Search};
 use crate::codec::search_request::SearchRequest;
@@ -21,31 +22,6 @@ pub struct SearchQuery {
     /// The bind name. Empty for an anonymous client.
     #[serde(default)]
     identity: String,
-}
-
-#[derive(Default, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct SearchExplanation {
-    /// `None` if the search always goes to the directory.
-    pub(super) cached_by: Option<CachedBy>,
-    pub(super) passed_over: Vec<PassedOver>,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct CachedBy {
-    pub(super) rule: String,
-    pub(super) ttl_seconds: u32,
-    #[serde(rename = "negativeTTLSeconds")]
-    pub(super) negative_ttl_seconds: u32,
-    /// `None` if every write removes the answer.
-    pub(super) depends_on: Option<Vec<String>>,
-}
-
-#[derive(Serialize)]
-pub(super) struct PassedOver {
-    pub(super) rule: String,
-    pub(super) because: &'static str,
 }
 
 /// Encodes the search as a client would, and shows it to the rules. The error is for people.

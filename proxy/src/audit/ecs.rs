@@ -2,12 +2,12 @@
 
 use bindproxy_core::account::people::login_of;
 use bindproxy_core::store::sprays::SprayEvent;
+use bindproxy_help_desk::api::Person;
+use bindproxy_help_desk::words::rfc3339;
 use serde_json::{Value, json};
 
 use super::event::{Event, Reporter, SOURCE_STOPPED, SPRAY_HIT, SPRAYED, Shown, extent, milliseconds};
 use crate::admin::answers::Flush;
-use crate::admin::api::Person;
-use crate::status::rfc3339;
 
 pub(super) const VERSION: &str = "8.11.0";
 

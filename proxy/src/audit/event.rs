@@ -7,9 +7,9 @@ use bindproxy_core::stats::Attempted;
 use bindproxy_core::store as bind;
 use bindproxy_core::store::sprays::SprayEvent;
 use bindproxy_core::time::Tick;
+use bindproxy_help_desk::api::{LockedAccount, Person};
 
 use crate::admin::answers::Flush;
-use crate::admin::api::{LockedAccount, Person};
 use crate::config::{Config, Source};
 use crate::gate::NewStop;
 

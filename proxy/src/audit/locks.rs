@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use bindproxy_help_desk::api::{LockedAccount, LockedAccounts};
+
 use super::event::Event;
-use crate::admin::api::{LockedAccount, LockedAccounts};
 
 /// The accounts that were locked, by DN. The first look reports all that are locked, because nothing tells if an earlier
 /// process did.
@@ -33,8 +34,9 @@ impl Locks {
 
 #[cfg(test)]
 mod tests {
+    use bindproxy_help_desk::api::Person;
+
     use super::*;
-    use crate::admin::api::Person;
 
     #[test]
     fn each_lock_is_reported_once() {

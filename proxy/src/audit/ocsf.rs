@@ -2,11 +2,11 @@
 
 use bindproxy_core::account::people::login_of;
 use bindproxy_core::store::sprays::SprayEvent;
+use bindproxy_help_desk::api::Person;
 use serde_json::{Value, json};
 
 use super::event::{Event, Reporter, SOURCE_STOPPED, SPRAY_HIT, SPRAYED, Shown, extent, milliseconds};
 use crate::admin::answers::Flush;
-use crate::admin::api::Person;
 
 pub(super) const AUTHENTICATION: u32 = 3002;
 pub(super) const ACCOUNT_CHANGE: u32 = 3001;

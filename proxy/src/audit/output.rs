@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bindproxy_core::time::ProcessTick;
+use bindproxy_help_desk::words::rfc3339;
 use rustls::ClientConfig;
 use thiserror::Error;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -14,7 +15,6 @@ use super::file::{AppendError, Appender};
 use super::lines::Lines;
 use crate::config::{AuditFormat, AuditOutput, ServerNameError, SyslogServer};
 use crate::net::stream::Transport;
-use crate::status::rfc3339;
 use crate::upstream::connection::connect::{ConnectError, Dialer, encrypt};
 use crate::upstream::server::{TargetAddress, TargetTls};
 use crate::worker::settings::Settings;

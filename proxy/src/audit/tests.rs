@@ -9,6 +9,7 @@ use bindproxy_core::stats::Attempted;
 use bindproxy_core::store::Source;
 use bindproxy_core::store::sprays::{Hit, Spray, SprayEvent};
 use bindproxy_core::time::{ProcessTick, Tick};
+use bindproxy_help_desk::api::{LockedAccount, Person};
 use elastic_common_schema::ecs as schema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -17,7 +18,6 @@ use serde_json::Value;
 use super::event::{Event, Reporter};
 use super::{ecs, ocsf};
 use crate::admin::answers::Flush;
-use crate::admin::api::{LockedAccount, Person};
 use crate::config;
 use crate::gate::NewStop;
 

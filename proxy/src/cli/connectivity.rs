@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use bindproxy_help_desk::text;
 
-use crate::admin::{connectivity, text};
+use crate::admin::connectivity;
 use crate::cli::Outcome;
 use crate::clock::Clock;
 use crate::config::Loaded;

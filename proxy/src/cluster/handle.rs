@@ -11,10 +11,11 @@ use bindproxy_core::cluster::owners::{Owner, Owners};
 use bindproxy_core::cluster::waiter::PeerWaiter;
 use bindproxy_core::search_cache::update::SearchUpdate;
 use bindproxy_core::store::{Conclusion, Credential, Delivery, Release, StoreEffect};
+use bindproxy_help_desk::api::ClusterReport;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
-use super::peers::{Awaited, ClusterReport, Gathered, Peers};
+use super::peers::{Awaited, Gathered, Peers};
 use super::pending_updates::PendingUpdates;
 use crate::config::Coordination;
 use crate::metrics::ClusterMetrics;

@@ -3,10 +3,8 @@
 use bindproxy_core::cluster::members::{Member, State};
 use bindproxy_core::cluster::message::MemberPhase;
 use bindproxy_core::cluster::node::Node;
+use bindproxy_help_desk::api::{ClusterReport, MemberReport, MemberStanding, Mode};
 use bindproxy_status::MemberState;
-
-use super::peers::{ClusterReport, MemberReport, MemberStanding};
-use crate::mode::Mode;
 
 #[must_use]
 pub(super) fn of(node: &Node) -> ClusterReport {

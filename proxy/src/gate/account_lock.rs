@@ -10,12 +10,13 @@ use bindproxy_core::decision::account_lock::{AccountLock, time_until_own_slice};
 use bindproxy_core::decision::step::FlowError;
 use bindproxy_core::store::Source;
 use bindproxy_core::time::Tick;
+use bindproxy_help_desk::api::ClusterReport;
 use bindproxy_status::MemberState;
 
 use super::Gate;
 use super::attempt::Attempt;
 use super::lease::NoLease;
-use crate::cluster::peers::{ClusterReport, Peers as _};
+use crate::cluster::peers::Peers as _;
 
 /// Holds a lock on an account until it is dropped.
 #[must_use = "dropping it releases the lock"]
@@ -73,9 +74,9 @@ fn pause(report: &ClusterReport, now: Tick) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use bindproxy_core::decision::account_lock::SLICE;
+    use bindproxy_help_desk::api::{MemberReport, MemberStanding};
 
     use super::*;
-    use crate::cluster::peers::{MemberReport, MemberStanding};
 
     fn report(node: &str, others: &[(&str, MemberState)]) -> ClusterReport {
         let member = |&(name, state): &(&str, MemberState)| MemberReport {

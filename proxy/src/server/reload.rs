@@ -10,13 +10,13 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bindproxy_core::store::HashKey;
+use bindproxy_help_desk::api::ModeReport;
 use bindproxy_process::logging::LogHandle;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 
 use crate::cluster::start::key_ids;
 use crate::config::{self, AdminToken, Config, Fingerprint, Loaded, Overrides, Problems, RestartOnly};
-use crate::mode::ModeReport;
 use crate::relay::{RelayError, Relays};
 use crate::upstream::check::refresh::Change;
 use crate::upstream::discover::endpoints::TargetError;

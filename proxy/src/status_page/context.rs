@@ -7,13 +7,14 @@ use arc_swap::ArcSwap;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use bindproxy_help_desk::api::UpstreamReport;
 use maud::{Markup, html};
 
 use super::Connect;
 use super::view::forms;
 use super::view::frame::{Frame, Logins};
 use super::visitor::{Entrance, Visitor};
-use crate::admin::api::{AdminApi, UpstreamReport};
+use crate::admin::api::AdminApi;
 use crate::config::StatusPage;
 use crate::logged_name::LoggedName;
 use crate::worker::settings::Settings;

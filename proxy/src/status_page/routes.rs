@@ -9,6 +9,8 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Form, Router};
 use bindproxy_core::stats::days::MAX_DAYS;
+use bindproxy_help_desk::api::FlushRequest;
+use bindproxy_help_desk::text;
 use serde::Deserialize;
 
 use super::context::{Page, ThisPage};
@@ -18,10 +20,8 @@ use super::view::frame::{content_security_policy, document};
 use super::view::overview::{Overview, unknown};
 use super::view::{devices, forms, health, locked};
 use super::visitor::{Refused, Visitor, sign_out};
-use crate::admin::api::FlushRequest;
 use crate::admin::auth::Peer;
 use crate::admin::connections::Denied;
-use crate::admin::text;
 use crate::refusal::Denial;
 
 /// Enough for the largest form, which has a name, a password and the path to return to.

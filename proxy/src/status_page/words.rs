@@ -3,10 +3,9 @@
 
 use std::time::Duration;
 
+pub(super) use bindproxy_help_desk::words::{capitalised, counted, length, number, shortened};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
-
-pub(super) use crate::admin::words::{capitalised, counted, length, number, shortened};
 
 pub(super) fn ago(seconds: u64) -> String {
     if seconds < 10 { "now".to_owned() } else { format!("{} ago", length(seconds)) }

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use bindproxy_help_desk::words::rfc3339;
 use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
 use rustls::{CertificateError, Error, OtherError};
 use x509_parser::asn1_rs::{Any, BitString, FromDer as _};
@@ -11,7 +12,6 @@ use x509_parser::x509::{AlgorithmIdentifier, SubjectPublicKeyInfo};
 
 use super::algorithms::{signature_name, unknown_signature, unusable_key};
 use super::fault::{TlsFault, printable};
-use crate::status::rfc3339;
 
 /// Replaces the verifier's `error` if the certificates themselves explain more.
 pub(super) fn explained(

@@ -2,11 +2,11 @@
 
 use std::io;
 
+use bindproxy_help_desk::words::rfc3339;
 use rustls::pki_types::UnixTime;
 use rustls::{AlertDescription, CertificateError, Error, OtherError, PeerIncompatible, PeerMisbehaved};
 
 use super::algorithms::SIGN_AGAIN_REMEDY;
-use crate::status::rfc3339;
 
 /// A certificate may carry hundreds of names, and any text as a name.
 const MAX_LISTED_NAMES: usize = 5;

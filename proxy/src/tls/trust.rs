@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bindproxy_help_desk::words::rfc3339;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
@@ -15,7 +16,6 @@ use super::chain::{explained, explained_by_key};
 use super::fault::{TlsFault, printable};
 use super::validity::all_x509;
 use super::{MaterialError, MaterialFile, provider, validity};
-use crate::status::rfc3339;
 
 #[derive(Clone, Debug)]
 pub enum Trust {

@@ -8,11 +8,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use bindproxy::admin::api::{
-    AdminApi, BindCounts, CacheReport, ExplainedEntry, Explanation, FlushReport, FlushRequest, ListenerReport,
-    LockedAccounts, Offender, Offenders, Report, SprayReport, StatusReport, Unresolved, UpstreamReport,
-};
-use bindproxy::admin::connectivity::{CheckFinding, CheckReport, CheckResult};
+use bindproxy::admin::api::AdminApi;
 use bindproxy::admin::{AdminState, LAST_ANSWERS, SharedToken, serve};
 use bindproxy::cli::ask::{Verb, run_verb};
 use bindproxy::cli::{AdminArgs, Outcome, Output};
@@ -22,6 +18,10 @@ use bindproxy::config::AdminToken;
 use bindproxy::metrics::{BindDecision, BindResult, Metrics};
 use bindproxy::status::{Heartbeat, Status};
 use bindproxy_core::time::ProcessTick;
+use bindproxy_help_desk::api::{
+    CacheReport, CheckFinding, CheckReport, CheckResult, ExplainedEntry, Explanation, FlushReport, FlushRequest,
+    ListenerReport, LockedAccounts, Offender, Offenders, Report, SprayReport, StatusReport, Unresolved, UpstreamReport,
+};
 use bindproxy_process::http_port::listen;
 use bindproxy_status::{Access, AccessReason, PodCertificate, PodStatus, Safety, UpstreamHealth, UpstreamReason};
 use bindproxy_testkit::socket;
@@ -70,7 +70,7 @@ impl AdminApi for BindCache {
                 last_error: Some("connection refused".into()),
             }],
             relays: Vec::new(),
-            binds: BindCounts::of(&self.metrics),
+            binds: bindproxy::admin::answers::bind_counts::of(&self.metrics),
             cluster: None,
         }
     }

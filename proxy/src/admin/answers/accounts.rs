@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bindproxy_core::account::people::{Person, bind_names};
 use bindproxy_core::account::{AccountId, AccountState, DirectoryTime, read};
+use bindproxy_help_desk::api::{AccountReport, DirectoryReport};
+use bindproxy_help_desk::finding::Account;
 
 use super::directory_lookup::DirectoryLookup;
 use super::name_search::NameSearch;
-use crate::admin::api::{AccountReport, DirectoryReport};
-use crate::admin::finding::Account;
 use crate::upstream::reader::search::Found;
 use crate::upstream::reader::{ReadError, SearchLimit};
 use crate::upstream::server::Target;

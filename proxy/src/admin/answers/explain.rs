@@ -8,6 +8,11 @@ use bindproxy_core::decision::judge::{AccountView, CachedAttempt};
 use bindproxy_core::store as bind;
 use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::store::{NameKey, NameKeys, NameQuery, ShortHash};
+use bindproxy_help_desk::api::{
+    AccountReport, Explanation, LockedAccount, LockedAccounts, Offender, Person, Place, Product, Refusals, Unresolved,
+};
+use bindproxy_help_desk::finding::{Account, Coverage, Diagnosis, Failures, History, Protection, WrongPassword};
+use bindproxy_help_desk::words::shortened;
 
 use super::accounts::{self, Locked, LockedEntry};
 use super::name_search::NameSearch;
@@ -17,11 +22,6 @@ use super::query::{Hex, Query, Wanted};
 use super::records::{Recorded, Sought};
 use super::subject::{Fit, Subject};
 use super::{Api, hints, merge_explain};
-use crate::admin::api::{
-    AccountReport, Explanation, LockedAccount, LockedAccounts, Offender, Person, Place, Product, Refusals, Unresolved,
-};
-use crate::admin::finding::{Account, Coverage, Diagnosis, Failures, History, Protection, WrongPassword};
-use crate::admin::words::shortened;
 
 impl Api {
     pub(super) async fn explain_all(&self, raw: String) -> Result<Explanation, Unresolved> {

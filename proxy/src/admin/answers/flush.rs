@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use bindproxy_core::store::sprays::Sprays;
 use bindproxy_core::store::{FlushScope, Flushed};
+use bindproxy_help_desk::api::{FlushReport, FlushRequest, Unresolved};
+use bindproxy_help_desk::words::{did_you_mean, shortened};
 
 use super::name_search::NameSearch;
 use super::pasted::Pasted;
 use super::query::{self, FlushShortReply, Query};
 use super::subject::{Fit, Subject};
 use super::{Answers, Api};
-use crate::admin::api::{FlushReport, FlushRequest, Unresolved};
-use crate::admin::words::{did_you_mean, shortened};
 use crate::worker::Shared;
 use crate::worker::settings::await_purge;
 

@@ -1,8 +1,8 @@
 //! Adds the names and hints of the configuration's `applications`, `sources` and `elsewhere` to an answer.
 
 use bindproxy_core::account::people::login_of;
+use bindproxy_help_desk::api::{Offender, Person, Place, StopReport};
 
-use crate::admin::api::{Offender, Person, Place, StopReport};
 use crate::config::{self, Source};
 use crate::worker::applications::Applications;
 use crate::worker::settings::Settings;

@@ -8,11 +8,11 @@ use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::store as bind;
 use bindproxy_core::store::ShortHash;
 use bindproxy_core::time::Tick;
+use bindproxy_help_desk::api::{ExplainedEntry, Explanation, NodeEntry, NodeExplanation, StopReport};
 use serde::{Deserialize, Serialize};
 
 use super::Answers;
 use super::query::{self, Hex};
-use crate::admin::api::{ExplainedEntry, Explanation, NodeEntry, NodeExplanation, StopReport};
 
 /// The most entries of one name that are sent and shown. A name with more is under a brute-force attack.
 const MAX_ENTRIES: usize = 1000;

@@ -14,11 +14,11 @@ use bindproxy_core::stats::offenders::MAX_NAME;
 use bindproxy_core::stats::{ACTIVE_FOR, PasswordCounter, Ranking, Tally};
 use bindproxy_core::store::{ApplicationId, NameKey, ShortHash};
 use bindproxy_core::time::Tick;
+use bindproxy_help_desk::api::{Offender, Offenders, SourceKey};
 use bindproxy_terminal::Escaped;
 use serde::{Deserialize, Serialize};
 
 use super::query::{self, Hex, milliseconds};
-use crate::admin::api::{Offender, Offenders, SourceKey};
 use crate::worker::applications::Applications;
 
 /// The most pairs that a member sends, which is also the most that the API shows.

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use bindproxy_core::account::LockoutPolicy;
 use bindproxy_core::stats::days::{Counts, Day};
 use bindproxy_core::stats::events::{Event, RecordedEvent};
+use bindproxy_help_desk::api::{DayReport, ShadowLockouts};
+use bindproxy_help_desk::words::rfc3339;
 use serde::{Deserialize, Serialize};
 
 use super::packed_events::{PackedEvents, prefix};
 use super::query::{self, Hex};
-use crate::admin::api::{DayReport, ShadowLockouts};
 use crate::gate::Gate;
-use crate::status::rfc3339;
 
 /// A release up to 0.4.0 that lists so many events may have left some out.
 const MAX_EVENTS_OF_EARLIER_RELEASES: usize = 2_800;

@@ -6,23 +6,25 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bindproxy_core::store::{FlushScope, Flushed, NameKey, NameQuery, ShortHash};
+use bindproxy_help_desk::api::{
+    AccountRecords, CacheReport, CheckReport, Explanation, FlushReport, FlushRequest, ListenerReport, LockedAccounts,
+    Offender, Offenders, Report, SprayReport, StatusReport, Unresolved,
+};
+use bindproxy_help_desk::words::rfc3339;
 use bindproxy_status::{MemberState, PodCertificate, PodCluster, PodMember, PodStatus};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
-use crate::admin::api::{
-    AccountRecords, AdminApi, BindCounts, CacheReport, Explanation, FlushReport, FlushRequest, ListenerReport,
-    LockedAccounts, Offender, Offenders, Report, SprayReport, StatusReport, Unresolved,
-};
-use crate::admin::connectivity::{CheckReport, check_connectivity, sick_servers};
+use crate::admin::api::AdminApi;
+use crate::admin::connectivity::{check_connectivity, sick_servers};
 use crate::cluster::peers::{Awaited, Gathered, Peers};
 use crate::config::SearchRule;
 use crate::relay::Relays;
-use crate::status::rfc3339;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
 mod accounts;
+pub mod bind_counts;
 pub(crate) mod directory_lookup;
 mod explain;
 mod flush;
@@ -252,7 +254,7 @@ impl AdminApi for Api {
             relays: self.relays.report(),
             soft_lockout_limits: soft_lockout::limits(&settings.targets, self.shared.gate.cluster().map(AsRef::as_ref)),
             warnings,
-            binds: BindCounts::of(&self.shared.metrics),
+            binds: bind_counts::of(&self.shared.metrics),
             cluster: self.peers.report(),
         }
     }

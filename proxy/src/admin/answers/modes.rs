@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use bindproxy_help_desk::api::{Mode, ModeReport, StatusReport};
+
 use super::query::{self, Query};
 use super::{Answers, Api};
-use crate::admin::api::{AdminApi, StatusReport};
-use crate::mode::{Mode, ModeReport};
+use crate::admin::api::AdminApi;
 
 /// Shorter than the limit of other queries, because `status` is what people run when a member hangs.
 const MODE_LIMIT: Duration = Duration::from_secs(1);

@@ -1,7 +1,8 @@
 //! The outcome of a search for a name, so that a search that has failed never reads as "no such person".
 
+use bindproxy_help_desk::api::{Explanation, Finding};
+
 use super::directory_lookup::{DirectoryLookup, Matches};
-use crate::admin::api::{Explanation, Finding};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum NameSearch {

@@ -9,11 +9,11 @@ use bindproxy_core::decision::judge::{AccountView, CachedAttempt, NextTry};
 use bindproxy_core::decision::{Found, Read};
 use bindproxy_core::store::NameKey;
 use bindproxy_core::store::record::{Record, RecordKey, ServerTags};
+use bindproxy_help_desk::api::{ExplainedEntry, Refusals, StopReport};
+use bindproxy_help_desk::words::counted;
 
 use super::Api;
 use super::accounts::Asked;
-use crate::admin::api::{ExplainedEntry, Refusals, StopReport};
-use crate::admin::words::counted;
 use crate::config::{CacheMode, Config, SprayingMode, UnresolvedNames};
 use crate::upstream::reader::ReadError;
 use crate::upstream::unpooled_reads::InquiryError;

@@ -4,12 +4,12 @@ use std::collections::{BTreeSet, HashMap};
 
 use bindproxy_core::stats;
 use bindproxy_core::store::ShortHash;
+use bindproxy_help_desk::api::{Offender, Offenders};
 use futures_util::future::join_all;
 
 use super::merge_offenders::{self, MAX_PAIRS, View};
 use super::query::{Query, Wanted};
 use super::{Answers, Api};
-use crate::admin::api::{Offender, Offenders};
 use crate::worker::Shared;
 
 /// The devices of so many names fit into one reply, if each comes through a few addresses.

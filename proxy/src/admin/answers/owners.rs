@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use bindproxy_core::store::NameKey;
 use bindproxy_core::time::ProcessTick;
+use bindproxy_help_desk::api::{Offender, Person};
 use parking_lot::Mutex;
 
 use super::directory_lookup::DirectoryLookup;
-use crate::admin::api::{Offender, Person};
 
 /// How long an owner is cached. People rarely change their names.
 const OWNER_TTL: Duration = Duration::from_secs(600);

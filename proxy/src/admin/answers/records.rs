@@ -8,14 +8,14 @@ use std::time::Duration;
 use bindproxy_core::account::AccountId;
 use bindproxy_core::stats;
 use bindproxy_core::store::{NameKey, ShortHash};
+use bindproxy_help_desk::api::Offender;
+use bindproxy_help_desk::finding::Coverage;
 use futures_util::future::join_all;
 
 use super::merge_offenders::{Complete, MAX_PAIRS, View};
 use super::pasted::folded;
 use super::query::{Hex, Query, Wanted, milliseconds};
 use super::{Answers, Api};
-use crate::admin::api::Offender;
-use crate::admin::finding::Coverage;
 use crate::metrics::{BindDecision, BindResult};
 use crate::worker::Shared;
 

@@ -3,12 +3,12 @@
 use bindproxy_core::account::Lockout;
 use bindproxy_core::stats::days::Day;
 use bindproxy_core::stats::events::Event;
+use bindproxy_help_desk::api::{Report, ShadowReport};
+use bindproxy_help_desk::words::rfc3339;
 
 use super::merge_report::{Sums, View};
 use super::next_bind::shadow_listeners;
 use super::{Answers, Api, Query, merge_offenders};
-use crate::admin::api::{Report, ShadowReport};
-use crate::status::rfc3339;
 
 impl Api {
     pub(super) async fn report_of_all(&self, days: u32) -> Report {

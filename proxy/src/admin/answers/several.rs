@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, HashSet};
 
 use bindproxy_core::account::people::login_of;
+use bindproxy_help_desk::api::{People, Person, Unresolved};
 use futures_util::future::join_all;
 
 use super::Api;
 use super::directory_lookup::DirectoryLookup;
 use super::pasted::{Pasted, folded};
 use super::query::Wanted;
-use crate::admin::api::{People, Person, Unresolved};
 
 /// The most people that are offered to choose from.
 const MAX_CHOICES: usize = 20;

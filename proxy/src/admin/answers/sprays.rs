@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use bindproxy_core::store::NameKey;
 use bindproxy_core::store::sprays::{Hit, Spray};
+use bindproxy_help_desk::api::{SprayHit, SprayReport, SprayedPassword};
 
 use super::query::{self, LIST_BYTES, Query};
 use super::{Answers, Api};
-use crate::admin::api::{SprayHit, SprayReport, SprayedPassword};
 use crate::config::Source;
 use crate::worker::Shared;
 

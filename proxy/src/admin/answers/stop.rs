@@ -2,11 +2,11 @@
 
 use bindproxy_core::decision::judge::{Stop, StoppedSources};
 use bindproxy_core::store::Source;
+use bindproxy_help_desk::api::{StopReport, StoppedSource};
+use bindproxy_help_desk::words::rfc3339;
 
 use super::Api;
-use crate::admin::api::{StopReport, StoppedSource};
 use crate::config::CacheMode;
-use crate::status::rfc3339;
 use crate::worker::settings::Settings;
 
 impl Api {

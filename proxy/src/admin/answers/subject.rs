@@ -4,13 +4,13 @@ use std::collections::HashSet;
 
 use bindproxy_core::account::people::{bind_names, login_of};
 use bindproxy_core::store::NameQuery;
+use bindproxy_help_desk::api::{Person, Unresolved};
 
 use super::Api;
 use super::directory_lookup::{DirectoryLookup, Matches};
 use super::name_search::NameSearch;
 use super::pasted::{Pasted, folded};
 use super::several::{Listed, each_once, in_directory, several};
-use crate::admin::api::{Person, Unresolved};
 
 /// A pasted list with more entries is never taken for different names of one person.
 const MAX_NAMES_OF_ONE_PERSON: usize = 5;

@@ -1,9 +1,9 @@
 //! Sums up the servers of one upstream for `/api/v1/status`, `/statusz` and the metrics.
 
 use bindproxy_core::time::ProcessTick;
+use bindproxy_help_desk::api::{EndpointReport, UpstreamReport};
 use bindproxy_status::{EndpointHealth, Safety, UpstreamHealth, UpstreamReason};
 
-use crate::admin::api::{EndpointReport, UpstreamReport};
 use crate::admin::logins::Logins;
 use crate::metrics::labels::SickReason;
 use crate::upstream::discover::endpoints::Endpoints;

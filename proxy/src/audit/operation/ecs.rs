@@ -3,11 +3,12 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use bindproxy_help_desk::words::rfc3339;
+
 use super::json::Object;
 use super::{Outcome, Shown, short_name};
 use crate::access_log::record::{Request, WriteKind};
 use crate::audit::ecs::VERSION;
-use crate::status::rfc3339;
 
 pub(super) fn write(event: &mut Object<'_>, shown: &Shown<'_>, timestamp: &str) {
     let record = shown.record;

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use bindproxy_help_desk::api::{Explanation, Finding, Person};
+use bindproxy_help_desk::words::NOT_THE_CAUSE;
 use maud::{Markup, PreEscaped, html};
 
 use super::forms::query;
 use super::{devices, remembered};
-use crate::admin::api::{Explanation, Finding, Person};
-use crate::admin::words::NOT_THE_CAUSE;
 use crate::status_page::cookie::Role;
 use crate::status_page::visitor::Visitor;
 use crate::status_page::words;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use bindproxy_help_desk::api::DayReport;
 use maud::{Markup, html};
 use time::{Date, OffsetDateTime};
 
-use crate::admin::api::DayReport;
 use crate::status_page::words::number;
 
 const DAYS: i64 = 7;

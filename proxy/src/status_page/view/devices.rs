@@ -1,9 +1,9 @@
 //! Devices that send wrong passwords: a card for each device of one person, and the table of all people.
 
+use bindproxy_help_desk::api::{Offenders, Origin};
 use maud::{Markup, html};
 
 use super::forms::{query, with_login};
-use crate::admin::api::{Offenders, Origin};
 use crate::status_page::words::{ago, counted, length, number, shortened};
 
 /// The most places in one person's row.

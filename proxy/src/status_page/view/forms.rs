@@ -1,9 +1,9 @@
 //! The forms: search, sign in, and forget failed logins.
 
+use bindproxy_help_desk::api::{FlushReport, People, Person};
 use maud::{DOCTYPE, Markup, html};
 
 use super::frame::token;
-use crate::admin::api::{FlushReport, People, Person};
 use crate::status_page::visitor::Visitor;
 use crate::status_page::words::{self, shortened};
 

@@ -2,9 +2,9 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use bindproxy_help_desk::words::rfc3339;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use crate::status::rfc3339;
 use crate::status_page::visitor::Visitor;
 
 const STYLE: &str = include_str!("../style.css");

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
+use bindproxy_help_desk::api::{ClusterReport, Report, SprayReport, StatusReport, UpstreamReport};
 use bindproxy_status::{MemberState, PodStatus, Safety, UpstreamHealth};
 use maud::{Markup, html};
 
 use super::bars;
-use crate::admin::api::{Report, SprayReport, StatusReport, UpstreamReport};
-use crate::cluster::peers::ClusterReport;
 use crate::status_page::words;
 
 /// The only figures about sprayed passwords that the page shows. It must not list the accounts that have one: a viewer

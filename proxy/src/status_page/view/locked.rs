@@ -1,11 +1,11 @@
 //! The people whose accounts the directory has locked.
 
+use bindproxy_help_desk::api::{LockedAccount, LockedAccounts};
+use bindproxy_help_desk::words::locks_may_be_missing;
 use maud::{Markup, html};
 
 use super::devices::place;
 use super::forms::with_login;
-use crate::admin::api::{LockedAccount, LockedAccounts};
-use crate::admin::words::locks_may_be_missing;
 use crate::status_page::words;
 
 /// The most sources in a row. The answer about the person has all of them.

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use bindproxy_help_desk::api::{Explanation, LockedAccounts, Offender, Offenders, Report, StatusReport, Unresolved};
 use bindproxy_status::PodStatus;
 use maud::{Markup, html};
 
 use super::{answer, devices, forms, health, locked};
-use crate::admin::api::{Explanation, LockedAccounts, Offender, Offenders, Report, StatusReport, Unresolved};
 use crate::status_page::visitor::Visitor;
 use crate::status_page::words::shortened;
 
@@ -65,7 +65,7 @@ pub(in crate::status_page) fn unknown(name: &str, unresolved: &Unresolved) -> (S
     let short = shortened(name);
     let (title, advice) = match unresolved {
         Unresolved::Several(people) if people.people.is_empty() => {
-            ("Who is meant?".to_owned(), crate::admin::words::NOBODY_IN_LIST.to_owned())
+            ("Who is meant?".to_owned(), bindproxy_help_desk::words::NOBODY_IN_LIST.to_owned())
         }
         Unresolved::Several(people) => return ("Who is meant?".to_owned(), forms::choice(name, people)),
         Unresolved::Nobody { similar } => {

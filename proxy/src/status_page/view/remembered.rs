@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use bindproxy_help_desk::api::{AccountReport, DirectoryReport, ExplainedEntry, Explanation};
 use maud::{Markup, html};
 
 use super::devices::missing;
-use crate::admin::api::{AccountReport, DirectoryReport, ExplainedEntry, Explanation};
 use crate::status_page::words;
 
 pub(super) fn details(explanation: &Explanation, now: Duration) -> Markup {

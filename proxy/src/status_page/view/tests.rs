@@ -3,16 +3,16 @@
 use std::path::Path;
 use std::time::Duration;
 
+use bindproxy_help_desk::api::{
+    AccountReport, ClusterReport, DayReport, DirectoryReport, Elsewhere, ExplainedEntry, Explanation, HeldBack,
+    LockedAccount, LockedAccounts, MemberReport, MemberStanding, Offender, Offenders, People, Person, Place, Report,
+    StatusReport, Unresolved, UpstreamReport,
+};
+use bindproxy_help_desk::finding::{Account, Coverage, Diagnosis, Failures, History};
 use bindproxy_status::{MemberState, PodStatus, Safety, UpstreamHealth, UpstreamReason};
 
 use super::frame::{Frame, Logins};
 use super::overview::Overview;
-use crate::admin::api::{
-    AccountReport, DayReport, DirectoryReport, Elsewhere, ExplainedEntry, Explanation, HeldBack, LockedAccount,
-    LockedAccounts, Offender, Offenders, People, Person, Place, Report, StatusReport, Unresolved, UpstreamReport,
-};
-use crate::admin::finding::{Account, Coverage, Diagnosis, Failures, History};
-use crate::cluster::peers::{ClusterReport, MemberReport, MemberStanding};
 use crate::status_page::cookie::Role;
 use crate::status_page::visitor::Visitor;
 
@@ -135,7 +135,7 @@ fn status(name: &str) -> StatusReport {
         listeners: Vec::new(),
         upstreams: vec![upstream("dc1", true, None), upstream("dc2", false, Some("the certificate has expired"))],
         relays: Vec::new(),
-        binds: crate::admin::api::BindCounts { lockout_attempts_prevented: 12_480, ..Default::default() },
+        binds: bindproxy_help_desk::api::BindCounts { lockout_attempts_prevented: 12_480, ..Default::default() },
         cluster: Some(ClusterReport {
             name: name.to_owned(),
             node: "corp-0".to_owned(),

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_help_desk::words::rfc3339;
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
@@ -16,7 +17,6 @@ use super::bases::Inspection;
 use super::diagnosis::diagnose;
 use super::trial_bind::TrialBind;
 use crate::config::{HealthCheck, RequestPasswordPolicy, TellClientAddress};
-use crate::status::rfc3339;
 use crate::upstream::check::{self, CheckError};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::connect::Dialer;

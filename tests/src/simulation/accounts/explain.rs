@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use bindproxy::admin::api::{AccountReport, Offender};
-use bindproxy::admin::finding::{Account, Diagnosis, Failures, History, Protection, Record, WrongPassword};
 use bindproxy_core::account::AccountState;
 use bindproxy_core::decision::judge::AccountView;
 use bindproxy_core::decision::{Found, Read};
 use bindproxy_core::store::NameQuery;
 use bindproxy_core::store::record::{RecordKey, ServerTags};
 use bindproxy_core::time::Tick;
+use bindproxy_help_desk::api::{AccountReport, Offender};
+use bindproxy_help_desk::finding::{Account, Diagnosis, Failures, History, Protection, Record, WrongPassword};
 
 use super::super::directory::Check;
 use super::Fault;

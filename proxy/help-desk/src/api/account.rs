@@ -1,0 +1,153 @@
+//! The state of an account in its directory, as `explain` and `locked` tell it.
+
+use serde::{Deserialize, Serialize};
+
+use super::stop::StopReport;
+
+/// What one directory server says about an account.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct DirectoryReport {
+    /// The name of the upstream.
+    pub upstream: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub account: Option<AccountReport>,
+    /// The reason why the state of the account is not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// The state of an account. Times are in RFC 3339, UTC.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AccountReport {
+    pub locked: bool,
+    /// True if the directory refuses everything until the user has changed the password.
+    #[serde(default)]
+    pub must_change_password: bool,
+    /// True if an administrator has disabled the account.
+    #[serde(default)]
+    pub disabled: bool,
+    /// True if the password is too old. `must_change_password` is then true as well.
+    #[serde(default)]
+    pub password_expired: bool,
+    /// True if the account's last day has passed.
+    #[serde(default)]
+    pub account_expired: bool,
+    /// True if the account is not valid yet, or not at this hour.
+    #[serde(default)]
+    pub not_now: bool,
+    /// The reason why the entry does not tell if the right password is accepted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unsure: Option<String>,
+    /// Missing if an administrator has to unlock the account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub locked_until: Option<String>,
+    /// The time until then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub locked_for_seconds: Option<u64>,
+    /// Missing if the password was never changed, or the directory does not tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password_changed: Option<String>,
+    /// The last change of the entry, if the directory does not tell that of the password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entry_changed: Option<String>,
+    /// Failed binds that count towards a lockout now.
+    pub failures: u32,
+    /// True if the directory hides the counter, so that `failures` says nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failures_hidden: bool,
+    /// True if the directory hides the lock, so that `locked` says nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lock_hidden: bool,
+    /// With so many failures, the soft lockout holds back new passwords.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_back_from: Option<u32>,
+    /// The passwords that the soft lockout holds back now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_back: Option<HeldBack>,
+    /// What the judge says about the passwords that are known. Only the sentences tell that.
+    #[serde(skip)]
+    pub refusals: Refusals,
+    /// What the limit on guessing does, going by this server. The answer has only the worst of all servers.
+    #[serde(skip)]
+    pub stop: Option<StopReport>,
+    /// The failure that locks the account, if the policy is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_failures: Option<u32>,
+    /// No failure that the directory keeps is older.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failures_within_seconds: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_failure_seconds_ago: Option<u64>,
+    /// Only the sentences use this.
+    #[serde(skip)]
+    pub server: ServerFacts,
+}
+
+/// What is known about the server that has shown an account.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ServerFacts {
+    pub product: Option<Product>,
+    /// True if the ages of failures were worked out with this host's clock, which may differ from the server's.
+    pub is_clock_unknown: bool,
+    /// `None` unless it is a domain controller of Windows, and its domain shows who has the role.
+    pub is_pdc_emulator: Option<bool>,
+}
+
+/// The kinds of servers, as far as their logs differ.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Product {
+    ActiveDirectory,
+    Samba,
+    OpenLdap,
+    DirectoryServer389,
+    FreeIpa,
+}
+
+/// The passwords of an account that the proxy would refuse now, and what would end that.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Refusals {
+    /// The failures that count against the budget. The members count them themselves where the counter is hidden.
+    pub spent: u32,
+    /// How many of those that have failed or were held back.
+    pub known: u32,
+    pub is_last_login_refused: bool,
+    /// True if one that nobody has tried is held back, at least at its first try from some address.
+    pub holds_back_new: bool,
+    /// Set while one that nobody has tried is refused at its second try too.
+    pub unknown: Option<Remedy>,
+    /// Set if no password is known to be good, and one is held back that the directory has not refused since the last change.
+    pub unrefuted: Option<Remedy>,
+    /// Set if no password is known to be good, and one is refused because it has failed. A former password does not count.
+    pub failed: Option<Remedy>,
+    /// True if that one had logged in before it failed, and the password has not been changed in between.
+    pub has_failed_after_login: bool,
+}
+
+/// What lets a password reach the directory. The stronger one comes last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Remedy {
+    Flush,
+    /// At the directory, and then a flush.
+    ResetCount,
+}
+
+/// The passwords that the soft lockout does not try.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum HeldBack {
+    /// All but a good one.
+    Unproven,
+    /// New ones from where others have failed, until they are sent again after a pause. One attempt is left.
+    Repeated,
+}
+
+impl HeldBack {
+    pub fn in_words(self) -> &'static str {
+        match self {
+            Self::Unproven => "new and stale passwords are held back",
+            Self::Repeated => "the last attempt is kept for a new password",
+        }
+    }
+}

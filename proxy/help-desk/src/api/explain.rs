@@ -1,0 +1,259 @@
+//! The answers to `/api/v1/explain` and `/api/v1/locked`.
+
+use bindproxy_core::account::people::Person;
+use bindproxy_core::stats::PasswordCounter;
+use serde::{Deserialize, Serialize};
+
+use super::account::{AccountReport, DirectoryReport};
+use super::elsewhere::Elsewhere;
+use super::offenders::Offender;
+use super::origin::Origin;
+use super::stop::StopReport;
+
+/// The people who match a part of a name, or are in a list. Empty for a list in which nobody was found.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct People {
+    pub people: Vec<Person>,
+    /// True if there are more.
+    pub truncated: bool,
+}
+
+/// Everything that is known about a name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Explanation {
+    /// The name as given in the request.
+    pub name: String,
+    /// The owner of the account, if the directory knows one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<Person>,
+    /// True if nobody has exactly the name, and the answer is about the only one whose name contains it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub suggested: bool,
+    /// The reason why this person can or cannot log in.
+    #[serde(default)]
+    pub finding: Finding,
+    /// Whether the right password is accepted now. Missing if that is not known, or depends on the application.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub can_log_in: Option<bool>,
+    /// The finding as a sentence.
+    #[serde(default)]
+    pub sentence: String,
+    /// The bind names that were looked up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bind_names: Vec<String>,
+    /// No failure of this last stretch of time is missing in `devices`. Missing if that cannot be said of any time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recorded_for_seconds: Option<u64>,
+    /// What to do now.
+    #[serde(default)]
+    pub next_steps: Vec<String>,
+    /// What to do if a refused password is the right one after all. Missing if a step says that, or if it is a former one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+    /// Set while every password is refused from some sources, after too many guesses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop: Option<StopReport>,
+    /// Set if the directory has counted at least two failures more than the members know of.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub elsewhere: Option<Elsewhere>,
+    /// The name as it appears in the log, such as `~1a2b3c4d`.
+    pub short_hash: String,
+    /// True if the directory recently accepted a password for this name.
+    pub known_good: bool,
+    /// True if a bind with this name is waiting for a directory.
+    pub in_flight: bool,
+    /// Remembered failed binds, one for each name and wrong password, merged over all members that answered.
+    pub entries: Vec<ExplainedEntry>,
+    /// A sentence that says what would happen to a bind now.
+    pub next: String,
+    /// The devices that send wrong passwords for this name, in the order of `offenders`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub devices: Vec<Offender>,
+    /// What each directory server says about the account. Empty if `directory` is not configured.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub directories: Vec<DirectoryReport>,
+    /// True if there are more entries than listed.
+    #[serde(default)]
+    pub truncated: bool,
+    /// The view of each member that answered.
+    #[serde(default)]
+    pub nodes: Vec<NodeExplanation>,
+    /// Node names of the members that answered.
+    #[serde(default)]
+    pub answered: Vec<String>,
+    /// Node names of the members that did not answer.
+    #[serde(default)]
+    pub missing: Vec<String>,
+}
+
+impl Explanation {
+    /// Returns the sources to show with the sentence, and those to show apart because they would be taken for the cause of a
+    /// lock. Alice's phone, whose right password only meets the lock, is in neither list.
+    pub fn sources(&self) -> (Vec<Origin<'_>>, Vec<Origin<'_>>) {
+        if !matches!(self.finding, Finding::LockedByOldPassword | Finding::LockedByGuesses | Finding::LockedElsewhere) {
+            return (Origin::by_source(&self.devices), Vec::new());
+        }
+        let (causes, others): (Vec<_>, Vec<_>) = self.devices.iter().partition(|device| device.caused_lock);
+        let [causes, mut others] = [causes, others].map(Origin::by_source);
+        others.retain(|source| source.repeats() || source.guesses());
+        (causes, others)
+    }
+}
+
+/// The answer to `/api/v1/locked`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LockedAccounts {
+    pub accounts: Vec<LockedAccount>,
+    /// True if there may be more, even if `accounts` is empty.
+    pub truncated: bool,
+    /// The limit at which the directory gave up the search, with the remedy. Missing if there are just too many locks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub truncated_by: Option<String>,
+    /// The reason why locked accounts are not known. Missing if a directory told them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// An account that no password opens now.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LockedAccount {
+    pub person: Person,
+    pub account: AccountReport,
+    pub finding: Finding,
+    /// The finding as a sentence.
+    pub sentence: String,
+    /// The part of the sentence that tells the cause of the lock. Missing if the account is disabled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    /// The devices whose binds have failed, also because of the lock, in the order of `offenders`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub devices: Vec<Offender>,
+}
+
+impl LockedAccount {
+    /// Returns one entry for each source whose failures have caused the lock.
+    pub fn causes(&self) -> Vec<Origin<'_>> {
+        Origin::by_source(self.devices.iter().filter(|device| device.caused_lock))
+    }
+}
+
+/// The reason why somebody can or cannot log in.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Finding {
+    /// The account is open, and nothing keeps sending wrong passwords through the proxy.
+    NothingWrong,
+    /// No lock is known, and some devices still send an old password.
+    OldPassword,
+    /// No lock is known, and somebody tries different passwords.
+    Guesses,
+    LockedByOldPassword,
+    LockedByGuesses,
+    /// The failures that are known here do not explain the lock.
+    LockedElsewhere,
+    /// The soft lockout or `spraying` holds back passwords that may be right.
+    HeldBack,
+    /// After too many guesses, the soft lockout refuses every password from some sources, or from all.
+    Stopped,
+    /// Also if the password has expired.
+    MustChangePassword,
+    Disabled,
+    AccountExpired,
+    /// The account is not valid yet, or not at this hour.
+    NotNow,
+    DirectoryDown,
+    NoAccount,
+    /// It is not known if the account is open.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+/// The view of one member on a name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct NodeExplanation {
+    pub node: String,
+    /// True if this member knows that the directory recently accepted a password for this name.
+    pub known_good: bool,
+    /// True if a bind with this name is waiting for a directory at this member.
+    pub in_flight: bool,
+    pub entries: Vec<NodeEntry>,
+}
+
+/// One member's view of a remembered failed bind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct NodeEntry {
+    /// Index into the explanation's `entries`, from 0.
+    pub entry: usize,
+    /// Time until the entry expires at this member.
+    pub remaining_seconds: u64,
+    /// Times that the directory rejected this password, as far as this member knows.
+    pub failures: u32,
+    /// Times that this member answered from the entry.
+    pub hits: u64,
+}
+
+/// Why a question about somebody has no answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Unresolved {
+    Several(People),
+    /// The directory has no such account, and no failure is known.
+    Nobody {
+        /// The people who may be meant.
+        similar: Vec<Person>,
+    },
+    /// No member that answered can match the short hash to a name.
+    UnknownShortHash {
+        /// Node names of the members that did not answer.
+        missing: Vec<String>,
+    },
+}
+
+/// One remembered failed bind.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ExplainedEntry {
+    /// The name that came with the password, as it appears in the log. Missing from members of earlier versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub short_hash: Option<String>,
+    /// Time since the failure was learned.
+    pub age_seconds: u64,
+    /// The rest of its TTL. With `directory`, the state of the account may end it earlier or later.
+    pub remaining_seconds: u64,
+    /// Times that the directory rejected this password.
+    pub failures: u32,
+    /// Times that the entry was used for an answer, summed over all members.
+    pub hits: u64,
+    /// Time since the password last came to any member. Missing if one of 0.4.0 or earlier has answered from the entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_try_seconds_ago: Option<u64>,
+    /// Finds the devices that send this password. It never leaves the cluster.
+    #[serde(skip)]
+    pub password_bits: PasswordCounter,
+    /// The result code of the answer.
+    pub result_code: u32,
+    /// The diagnostic message of the answer.
+    pub diagnostic: String,
+    /// True if a bind with this password would be refused now without asking the directory.
+    pub would_answer: bool,
+    /// True if that depends on the client's address or on the server, or is not known. `would_answer` is then false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub uncertain: bool,
+}
+
+impl ExplainedEntry {
+    /// Says whether the password is still refused.
+    pub fn still_refused(&self) -> &'static str {
+        match (self.would_answer, self.uncertain) {
+            (true, _) => "yes",
+            (false, true) => "maybe",
+            (false, false) => "no",
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! The answers of the JSON API.
+
+mod account;
+mod check;
+mod cluster;
+mod elsewhere;
+mod explain;
+mod flush;
+mod mode;
+mod offenders;
+mod origin;
+mod report;
+mod search;
+mod sprays;
+mod status;
+mod stop;
+
+pub use account::{AccountReport, DirectoryReport, HeldBack, Product, Refusals, Remedy, ServerFacts};
+pub use bindproxy_core::account::people::Person;
+pub use check::{CheckFinding, CheckReport, CheckResult};
+pub use cluster::{ClusterReport, MemberReport, MemberStanding};
+pub use elsewhere::{Elsewhere, Place};
+pub use explain::{
+    ExplainedEntry, Explanation, Finding, LockedAccount, LockedAccounts, NodeEntry, NodeExplanation, People, Unresolved,
+};
+pub use flush::{FlushReport, FlushRequest};
+pub use mode::{Mode, ModeReport};
+pub(super) use offenders::FEW_PASSWORDS;
+pub use offenders::{Offender, Offenders, SourceKey};
+pub use origin::Origin;
+pub(super) use origin::STORED_PASSWORD_TRIES;
+pub use report::{DayReport, Report, ShadowLockouts, ShadowReport};
+pub use search::{CachedBy, PassedOver, SearchExplanation};
+use serde::{Deserialize, Serialize};
+pub use sprays::{SprayHit, SprayReport, SprayedPassword};
+pub use status::{
+    AccountRecords, BindCounts, CacheReport, EndpointReport, ListenerReport, StatusReport, UpstreamReport,
+};
+pub use stop::{StopReport, StoppedSource};
+
+/// The body of every error response.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ErrorReport {
+    /// The problem and its remedy.
+    pub error: String,
+    /// The existing paths, if the requested one does not exist.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub paths: Vec<String>,
+    /// The people who may be meant, if nobody has the name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub similar: Vec<Person>,
+}

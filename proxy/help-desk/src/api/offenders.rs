@@ -1,0 +1,231 @@
+//! The answer to `/api/v1/offenders`.
+
+use std::collections::HashMap;
+
+use bindproxy_core::account::people::Person;
+use bindproxy_core::stats::PasswordCounter;
+use serde::{Deserialize, Serialize};
+
+/// A device or program that keeps presenting a wrong password.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Offender {
+    /// The bind name, or its short hash if only members with an earlier version reported it.
+    pub name: String,
+    /// The owner of the account, if the directory was asked and knows one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<Person>,
+    /// The name as it appears in the log, such as `~1a2b3c4d`.
+    #[serde(default)]
+    pub short_hash: String,
+    pub source: String,
+    /// The name of the source in `applications` or `sources` of the configuration, as in `Mail server`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_name: Option<String>,
+    /// True if `source_name` is one of `applications`. The entry then covers all its addresses, and `source` is the latest.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_application: bool,
+    /// How to find the device behind the source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hint: Option<String>,
+    /// The listener that the client used last.
+    pub listener: String,
+    /// Failed binds that did not reach the directory, summed over all members that answered.
+    pub suppressed: u64,
+    /// The part of `suppressed` whose password the directory had not refused, so that it may be right. Members of 0.2.0 and
+    /// earlier do not count it.
+    #[serde(default)]
+    pub held_back: u64,
+    /// By how much `suppressed` may be too high. It is too low only if a full table has lost an address of an application.
+    #[serde(default)]
+    pub overcount: u64,
+    /// Failed binds that reached the directory.
+    #[serde(default)]
+    pub forwarded: u64,
+    /// The part of `forwarded` that the directory refused for another reason than the password, such as a lock.
+    #[serde(default)]
+    pub barred: u64,
+    /// The approximate number of different passwords. 0 if all members that answered have an earlier version.
+    #[serde(default)]
+    pub passwords: u32,
+    /// The part of `passwords` that the directory has not found wrong.
+    #[serde(default)]
+    pub unchecked_passwords: u32,
+    /// Tells whether two addresses send the same passwords. It never leaves the cluster.
+    #[serde(skip)]
+    pub password_bits: PasswordCounter,
+    #[serde(skip)]
+    pub wrong_password_bits: PasswordCounter,
+    /// True if the listener is in shadow mode. Only the sentences tell that.
+    #[serde(skip)]
+    pub is_in_shadow: bool,
+    /// True if all that was refused here was held back, and no wrong password has come twice.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_held_back: bool,
+    /// True if its failures have caused the present lock of the account. Only `explain` and `locked` tell that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub caused_lock: bool,
+    /// Age of the first failed bind.
+    pub first_seen_seconds_ago: u64,
+    /// Age of the last failed bind.
+    pub last_seen_seconds_ago: u64,
+    /// Node names of the members that answered these binds.
+    #[serde(default)]
+    pub nodes: Vec<String>,
+}
+
+/// Is the same for all entries of one source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum SourceKey<'a> {
+    Application(&'a str),
+    Address(&'a str),
+}
+
+impl<'a> SourceKey<'a> {
+    #[must_use]
+    pub fn new(application: Option<&'a str>, address: &'a str) -> Self {
+        application.map_or(Self::Address(address), Self::Application)
+    }
+}
+
+impl Offender {
+    /// Returns the name of the source if it is one of `applications`.
+    #[must_use]
+    pub fn application(&self) -> Option<&str> {
+        if self.is_application { self.source_name.as_deref() } else { None }
+    }
+
+    #[must_use]
+    pub fn source_key(&self) -> SourceKey<'_> {
+        SourceKey::new(self.application(), &self.source)
+    }
+
+    /// Returns one entry for each account and source, in the order of their first ones. A device may send several names.
+    #[must_use]
+    pub fn by_account<'a>(devices: impl IntoIterator<Item = &'a Self>) -> Vec<Self> {
+        let (mut merged, mut places) = (Vec::<Self>::new(), HashMap::new());
+        for device in devices {
+            let place = *places.entry((device.account(), device.source_key())).or_insert(merged.len());
+            match merged.get_mut(place) {
+                Some(known) => known.add_other_name(device),
+                None => merged.push(device.clone()),
+            }
+        }
+        merged
+    }
+
+    /// Returns what all names of one account have in common, as far as that is known.
+    #[must_use]
+    pub fn account(&self) -> (&str, &str) {
+        self.person.as_ref().map_or((&self.name, &self.short_hash), |person| (&person.dn, ""))
+    }
+
+    /// Adds the binds of the same name from another address.
+    pub(super) fn add_other_address(&mut self, other: &Self) {
+        self.add_other_name(other);
+        self.password_bits = self.password_bits.and(other.password_bits);
+        self.wrong_password_bits = self.wrong_password_bits.and(other.wrong_password_bits);
+        let binds = self.certain_failures();
+        let wrong_passwords = self.wrong_passwords().max(self.wrong_password_bits.number(binds));
+        self.passwords = self.passwords.max(self.password_bits.number(binds));
+        self.unchecked_passwords = self.passwords.saturating_sub(wrong_passwords);
+    }
+
+    pub(super) fn add_other_name(&mut self, other: &Self) {
+        if other.last_seen_seconds_ago < self.last_seen_seconds_ago {
+            self.source.clone_from(&other.source);
+        }
+        self.suppressed = self.suppressed.saturating_add(other.suppressed);
+        self.held_back = self.held_back.saturating_add(other.held_back);
+        self.barred = self.barred.saturating_add(other.barred);
+        self.overcount = self.overcount.saturating_add(other.overcount);
+        self.forwarded = self.forwarded.saturating_add(other.forwarded);
+        // Passwords are hashed with their name, so equal ones under two names cannot be told from different ones.
+        let wrong_passwords = self.wrong_passwords().max(other.wrong_passwords());
+        self.passwords = self.passwords.max(other.passwords);
+        self.unchecked_passwords = self.passwords.saturating_sub(wrong_passwords);
+        self.only_held_back &= other.only_held_back;
+        self.is_in_shadow |= other.is_in_shadow;
+        self.caused_lock |= other.caused_lock;
+        self.first_seen_seconds_ago = self.first_seen_seconds_ago.max(other.first_seen_seconds_ago);
+        self.last_seen_seconds_ago = self.last_seen_seconds_ago.min(other.last_seen_seconds_ago);
+        let more: Vec<String> = other.nodes.iter().filter(|node| !self.nodes.contains(node)).cloned().collect();
+        self.nodes.extend(more);
+    }
+
+    /// Returns the failed binds that certainly did not reach the directory.
+    #[must_use]
+    pub fn certainly_suppressed(&self) -> u64 {
+        self.suppressed.saturating_sub(self.overcount)
+    }
+
+    /// Returns the failed binds that certainly came from this device.
+    #[must_use]
+    pub fn certain_failures(&self) -> u64 {
+        self.certainly_suppressed().saturating_add(self.forwarded)
+    }
+
+    /// Returns the failed binds whose password the directory has checked. Only they count towards a lock.
+    #[must_use]
+    pub fn checked_failures(&self) -> u64 {
+        self.forwarded.saturating_sub(self.barred)
+    }
+
+    /// Returns the number of different passwords that the directory has found wrong.
+    #[must_use]
+    pub fn wrong_passwords(&self) -> u32 {
+        self.passwords.saturating_sub(self.unchecked_passwords)
+    }
+
+    /// Returns the number of different passwords, without one that may be the right one.
+    #[must_use]
+    pub fn other_passwords(&self) -> u32 {
+        self.passwords.saturating_sub(self.unchecked_passwords.min(1))
+    }
+
+    /// Returns true if a password that the directory has found wrong has come again. A typing error comes once.
+    #[must_use]
+    pub fn repeats(&self) -> bool {
+        self.repetitions() > 0
+    }
+
+    pub(super) fn repetitions(&self) -> u64 {
+        let wrong_binds = self.certain_failures().saturating_sub(self.held_back).saturating_sub(self.barred);
+        // Members of the first releases tell no passwords at all.
+        let has_wrong_password = self.wrong_passwords() > 0 || self.passwords == 0;
+        if has_wrong_password { wrong_binds.saturating_sub(self.wrong_passwords().max(1).into()) } else { 0 }
+    }
+
+    /// Returns true if it has sent more passwords than an owner does. Through one mail server, Alice may mistype twice and be
+    /// held back with her right password, while her phone repeats an old one.
+    #[must_use]
+    pub fn guesses(&self) -> bool {
+        let has_repeated = self.certain_failures() > u64::from(self.passwords);
+        self.other_passwords() > FEW_PASSWORDS + u32::from(has_repeated)
+    }
+
+    #[must_use]
+    pub fn has_old_password(&self) -> bool {
+        self.repeats() && !self.guesses()
+    }
+}
+
+/// One person may mistype twice, and her devices may have two old passwords. More than this are guesses.
+pub(crate) const FEW_PASSWORDS: u32 = 2;
+
+/// The answer to `/api/v1/offenders`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Offenders {
+    /// Those of the last day first, then by their failed binds.
+    pub offenders: Vec<Offender>,
+    /// True if there are more offenders than listed.
+    #[serde(default)]
+    pub truncated: bool,
+    /// Node names of the members whose counts are included.
+    #[serde(default)]
+    pub answered: Vec<String>,
+    /// Node names of the members that did not answer.
+    #[serde(default)]
+    pub missing: Vec<String>,
+}

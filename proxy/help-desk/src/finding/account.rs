@@ -1,0 +1,195 @@
+//! The evidence about an account: what the directories say, and what the soft lockout makes of it.
+
+use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Kind, Lock, PasswordChange};
+use bindproxy_core::decision::judge::{Accepted, AccountView, Forecast, Outlook, Reason, Ruling};
+use bindproxy_core::store::record::Record;
+
+use crate::api::{AccountReport, HeldBack, Product, Refusals, Remedy, ServerFacts, StopReport};
+use crate::words::rfc3339;
+
+/// What the directories say about an account.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Account {
+    Read {
+        /// One for each server that told the state.
+        reports: Vec<AccountReport>,
+        /// The servers that take binds, but did not tell it.
+        unread: Vec<String>,
+    },
+    /// The directory has no account of this name.
+    Missing,
+    /// No directory answers.
+    Down,
+    /// The directory was asked, but has not shown the account.
+    Hidden {
+        /// One that began while the account could still be read.
+        stop: Option<StopReport>,
+    },
+    /// The directory was not asked, because the configuration has no `directory`.
+    NotConfigured,
+    /// The directory was not asked, because only a hash or a part of the name is known.
+    Nameless,
+}
+
+/// What the proxy does with the passwords of an account now. The default is that it refuses none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Protection {
+    held_back_from: Option<u32>,
+    pub(super) held_back: Option<HeldBack>,
+    pub(super) refusals: Refusals,
+}
+
+impl Account {
+    /// Creates the evidence of a single server.
+    #[must_use]
+    pub fn of(report: AccountReport) -> Self {
+        Self::Read { reports: vec![report], unread: Vec::new() }
+    }
+
+    /// Returns what each server has told, which is nothing unless the account was read.
+    pub(super) fn reports(&self) -> &[AccountReport] {
+        if let Self::Read { reports, .. } = self { reports } else { &[] }
+    }
+
+    /// Returns the worst that any server says about each kind of password.
+    pub(super) fn refusals(&self) -> Refusals {
+        self.reports().iter().map(|report| report.refusals).fold(Refusals::default(), |one, other| Refusals {
+            spent: one.spent.max(other.spent),
+            known: one.known.max(other.known),
+            is_last_login_refused: one.is_last_login_refused || other.is_last_login_refused,
+            holds_back_new: one.holds_back_new || other.holds_back_new,
+            unknown: one.unknown.max(other.unknown),
+            unrefuted: one.unrefuted.max(other.unrefuted),
+            failed: one.failed.max(other.failed),
+            has_failed_after_login: one.has_failed_after_login || other.has_failed_after_login,
+        })
+    }
+
+    /// Returns the widest stop. A replica that lacks a change of the password shows one that has ended at the others.
+    #[must_use]
+    pub fn stop(&self) -> Option<&StopReport> {
+        if let Self::Hidden { stop } = self {
+            return stop.as_ref();
+        }
+        let stops = self.reports().iter().filter_map(|report| report.stop.as_ref());
+        stops.max_by_key(|stop| (stop.all_sources, stop.sources.len()))
+    }
+
+    pub(super) fn product(&self) -> Option<Product> {
+        self.reports().iter().find_map(|report| report.server.product)
+    }
+
+    /// Returns true if only domain controllers were read that show no failures but their own.
+    pub(super) fn lacks_pdc_emulator(&self) -> bool {
+        let has = |role| self.reports().iter().any(|report| report.server.is_pdc_emulator == Some(role));
+        has(false) && !has(true)
+    }
+
+    pub(super) fn has_one_server(&self) -> bool {
+        matches!(self, Self::Read { reports, unread } if reports.len() + unread.len() == 1)
+    }
+}
+
+impl Protection {
+    /// Asks the judge as a bind would.
+    #[must_use]
+    pub fn of(account: &AccountView<'_>) -> Self {
+        let forecast = account.forecast();
+        let held_back = match forecast.unknown.now {
+            Ruling::Send if forecast.has_failing_source && may_be_typing(account.record) => Some(HeldBack::Repeated),
+            Ruling::Send => None,
+            Ruling::Refuse(Reason::NotRepeated) => Some(HeldBack::Repeated),
+            Ruling::Refuse(_) => Some(HeldBack::Unproven),
+        };
+        let held_back_from = account.policy().zip(account.reserve).map(|(policy, it)| policy.budget(it));
+        Self { held_back_from, held_back, refusals: refusals(&forecast, account) }
+    }
+}
+
+/// The attempt that is kept for the owner is no obstacle while only devices fail, or she can use the password of her last login.
+fn may_be_typing(record: &Record) -> bool {
+    match record.last_success() {
+        // The record has a success one tick after it was sent.
+        Some(at) => record.held_back().any(|held| held.at.next() >= at && !held.presented.is_stale),
+        None => record.attempts_since_success().any(|presented| !presented.is_stale),
+    }
+}
+
+fn refusals(forecast: &Forecast, account: &AccountView<'_>) -> Refusals {
+    let remedy = |it: Outlook| if it.after_flush.is_sent_by_second_try() { Remedy::Flush } else { Remedy::ResetCount };
+    let unrefuted = forecast.refused_candidates().filter(|it| !it.has_failed_since_change);
+    // A password that worked until the change, and has failed since, is simply the old one.
+    let failed = || {
+        forecast.refused_candidates().filter(|it| it.has_failed_since_change && it.accepted != Accepted::BeforeChange)
+    };
+    let last_login = forecast.known.first().filter(|_| account.record.last_success().is_some());
+    Refusals {
+        spent: account.spent().unwrap_or(0),
+        known: u32::try_from(forecast.known.iter().filter(|it| it.is_refused()).count()).unwrap_or(u32::MAX),
+        is_last_login_refused: last_login.is_some_and(|it| it.outlook.now != Ruling::Send),
+        holds_back_new: forecast.unknown.now != Ruling::Send || forecast.has_failing_source,
+        unknown: (!forecast.unknown.now.is_sent_by_second_try()).then(|| remedy(forecast.unknown)),
+        unrefuted: unrefuted.map(|it| remedy(it.outlook)).max(),
+        failed: failed().map(|it| remedy(it.outlook)).max(),
+        has_failed_after_login: failed().any(|it| it.accepted == Accepted::SinceChange),
+    }
+}
+
+impl AccountReport {
+    /// Leaves out what the proxy would refuse by this server's counter, because the next password goes elsewhere.
+    ///
+    /// Alice has failed three times at DC2, and has since logged in at DC1. DC2 goes on showing 3, but holds nothing back.
+    #[must_use]
+    pub fn of_spare(self) -> Self {
+        Self { held_back: None, refusals: Refusals::default(), stop: None, ..self }
+    }
+
+    #[must_use]
+    pub fn of(state: &AccountState, protection: Protection) -> Self {
+        let text = |time: DirectoryTime| rfc3339(time.unix_seconds());
+        let age = |time: DirectoryTime| state.read_at.since(time).as_secs();
+        let (password_changed, entry_changed) = match state.changed {
+            PasswordChange::Never | PasswordChange::Hidden => (None, None),
+            PasswordChange::Password(time) => (Some(text(time)), None),
+            PasswordChange::Entry(time) => (None, Some(text(time))),
+        };
+        let until = match state.lock {
+            Lock::Until(time) => Some(time),
+            Lock::Open | Lock::Over | Lock::Permanent | Lock::Hidden => None,
+        };
+        let Protection { held_back_from, held_back, refusals } = protection;
+        let product = match state.directory {
+            Kind::OpenLdap => Product::OpenLdap,
+            Kind::DirectoryServer389 => Product::DirectoryServer389,
+            Kind::FreeIpa => Product::FreeIpa,
+            Kind::ActiveDirectory => Product::ActiveDirectory,
+        };
+        let usable = Self {
+            locked: state.lock.is_in_force(),
+            locked_until: until.map(text),
+            lock_hidden: state.lock == Lock::Hidden,
+            failures_hidden: state.failures.is_none(),
+            locked_for_seconds: until.map(|until| until.since(state.read_at).as_secs()),
+            password_changed,
+            entry_changed,
+            failures: state.failures.unwrap_or(0),
+            held_back_from,
+            held_back,
+            refusals,
+            max_failures: state.policy.limits().map(|policy| policy.max_failures),
+            failures_within_seconds: state.failures_began.map(age),
+            last_failure_seconds_ago: state.last_failure.map(age),
+            server: ServerFacts { product: Some(product), ..ServerFacts::default() },
+            ..Self::default()
+        };
+        match state.status {
+            AccountStatus::Usable => usable,
+            AccountStatus::MustChangePassword => Self { must_change_password: true, ..usable },
+            AccountStatus::PasswordExpired => Self { must_change_password: true, password_expired: true, ..usable },
+            AccountStatus::Disabled => Self { disabled: true, ..usable },
+            AccountStatus::Expired => Self { account_expired: true, ..usable },
+            AccountStatus::NotNow => Self { not_now: true, ..usable },
+            AccountStatus::Unsure(why) => Self { unsure: Some(why.to_string()), ..usable },
+        }
+    }
+}

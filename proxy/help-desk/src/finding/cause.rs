@@ -1,0 +1,129 @@
+//! Works out what is behind the failures of an account: a device, guesses, or something that is not known here.
+
+use std::cmp::Reverse;
+
+use bindproxy_core::stats::ACTIVE_FOR;
+
+use super::external_failures::{self, Period};
+use super::failures::{Coverage, Failures, failures_needed};
+use super::repeats::{OldPasswords, Recent};
+use crate::api::{AccountReport, Offender, SourceKey};
+
+/// What has happened lately to an account that is not known to be locked.
+#[derive(Clone, Debug)]
+pub(super) enum Seen<'a> {
+    Guesses,
+    OldPassword(OldPasswords<'a>),
+    /// Too few to tell more than the time since the last one, in seconds.
+    Few(u64),
+    Nothing(&'a Coverage),
+}
+
+/// The cause of a lock.
+#[derive(Clone, Debug)]
+pub(super) enum Cause<'a> {
+    Guesses,
+    OldPassword(OldPasswords<'a>),
+    /// Enough logins were refused around the moment of the lock, and the lock hides whether their passwords were wrong.
+    RefusedAtLock,
+    /// Failures passed here, but fewer than the lock took.
+    TooFew,
+    /// The record covers the time of all its failures, and has none. Logins may have failed here while it was in force.
+    Elsewhere {
+        has_later_ones: bool,
+    },
+    /// No failure is known, and the record does not cover the time in question.
+    Unknown(&'a Coverage),
+}
+
+impl Cause<'_> {
+    pub(super) fn is_known(&self) -> bool {
+        matches!(self, Self::Guesses | Self::OldPassword(_))
+    }
+}
+
+impl Failures {
+    pub(super) fn seen(&self) -> Seen<'_> {
+        let recent = Recent::within(self, ACTIVE_FOR.as_secs());
+        if recent.are_guesses() {
+            return Seen::Guesses;
+        }
+        let old = recent.old_passwords();
+        if old.devices > 0 {
+            return Seen::OldPassword(old);
+        }
+        let failed = recent.devices.iter().filter(|device| device.forwarded > 0 || !device.only_held_back);
+        let ages = failed.map(|device| device.last_seen_seconds_ago);
+        let last = ages.chain(recent.remembered.iter().map(|password| password.age_seconds)).min();
+        last.map_or(Seen::Nothing(&self.coverage), Seen::Few)
+    }
+
+    /// `has_one_server`: a login resets the counter only at the server that it reaches.
+    pub(super) fn cause(&self, lock: &AccountReport, has_one_server: bool) -> Cause<'_> {
+        let period = Period::of(lock, self, has_one_server);
+        let mut recent = Recent::within(self, period.max_age.as_secs());
+
+        // A locked account refuses the right password too, so that its owner looks like a device with an old one.
+        let has_later_ones = recent.devices.iter().any(|device| period.is_after_lock(device.first_seen_seconds_ago));
+        recent.devices.retain(|device| !period.is_after_lock(device.first_seen_seconds_ago));
+        let Recent { devices, remembered, .. } = &recent;
+        let of_devices: u64 = devices.iter().copied().map(Offender::checked_failures).sum();
+        let passed = of_devices.max(remembered.iter().map(|password| u64::from(password.failures)).sum());
+        // Alice mistyped at the webmail last week, and tries it three times now that the Wi-Fi has locked her out. The
+        // webmail's total would explain the lock, but none of it is among the failures that the directory counts.
+        let forwarded = external_failures::forwarded(self, &period);
+        let passed = passed.min(forwarded);
+        let needed = u64::from(failures_needed(lock));
+
+        let old = recent.old_passwords();
+        let is_repeated = old.devices > 0 || remembered.iter().any(|password| password.failures > 1);
+        if passed >= needed {
+            if is_repeated && recent.are_all_from_devices() { Cause::OldPassword(old) } else { Cause::Guesses }
+        } else if forwarded >= needed && self.history.refused_at_lock.is_some_and(|age| age < period.max_age) {
+            Cause::RefusedAtLock
+        } else if !devices.is_empty() || !remembered.is_empty() || forwarded > 0 {
+            Cause::TooFew
+        } else if period.is_covered_by(&self.coverage) {
+            Cause::Elsewhere { has_later_ones }
+        } else {
+            Cause::Unknown(&self.coverage)
+        }
+    }
+
+    /// Returns the sources whose failures have caused a lock. A source may come more than once.
+    pub(super) fn sources_of_lock(
+        &self,
+        lock: &AccountReport,
+        cause: &Cause<'_>,
+        has_one_server: bool,
+    ) -> Vec<SourceKey<'_>> {
+        let fits_cause = |device: &Offender| match cause {
+            Cause::Guesses => true,
+            Cause::OldPassword(old) => {
+                let mut senders = old.places.iter().flat_map(|place| place.origin.entries());
+                senders.any(|sender| sender.source_key() == device.source_key())
+            }
+            Cause::RefusedAtLock | Cause::TooFew | Cause::Elsewhere { .. } | Cause::Unknown(_) => false,
+        };
+        let period = Period::of(lock, self, has_one_server);
+        let may_count = |device: &&Offender| period.overlaps(device) && device.checked_failures() > 0;
+        let mut devices: Vec<&Offender> = self.devices.iter().filter(may_count).collect();
+
+        // A device has one total, however long ago its failures were. Alice's phone may have cost one last week and has been
+        // refused here since, so an earlier device is named only if the new ones do not explain the lock.
+        let is_earlier = |device: &Offender| device.first_seen_seconds_ago >= period.max_age.as_secs();
+        devices.sort_by_key(|device| (is_earlier(device), !fits_cause(device), Reverse(device.checked_failures())));
+        let mut unexplained = u64::from(failures_needed(lock));
+        let mut sources = Vec::new();
+        for device in devices {
+            if is_earlier(device) && unexplained == 0 {
+                break;
+            }
+            unexplained = unexplained.saturating_sub(device.checked_failures());
+            if fits_cause(device) {
+                sources.push(device.source_key());
+            }
+        }
+        sources
+    }
+}

@@ -1,0 +1,197 @@
+//! Draws the conclusion from the evidence.
+
+use std::cmp::Reverse;
+
+use super::account::{Account, Protection};
+use super::cause::{Cause, Seen};
+use super::external_failures::ExternalFailures;
+use super::failures::Failures;
+use crate::api::{AccountReport, Finding, HeldBack, Offender, Refusals, Remedy};
+
+/// Why somebody can or cannot log in, with the evidence for it.
+#[derive(Clone, Debug)]
+pub struct Diagnosis<'a> {
+    pub account: &'a Account,
+    pub(super) failed: &'a Failures,
+    /// What holds for a source that is not stopped.
+    pub(super) case: Case<'a>,
+    pub refusals: Refusals,
+    /// Set if failures seem to have come another way.
+    pub(super) external: Option<ExternalFailures<'a>>,
+    pub(super) may_lack_repeats: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Case<'a> {
+    Open(Seen<'a>),
+    Unknown(Unknown<'a>, Seen<'a>),
+    HeldBack { passwords: HeldBack, seen: Seen<'a> },
+    StaleHeldBack(Remedy),
+    SprayRefused,
+    Locked(&'a AccountReport, Cause<'a>),
+    Barred(Bar),
+    Missing,
+    Down,
+}
+
+/// An obstacle that only the owner or an administrator of the directory can remove.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Bar {
+    Disabled,
+    AccountExpired,
+    PasswordExpired,
+    MustChangePassword,
+    NotNow,
+}
+
+/// The reason why it is not known if the right password is accepted.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Unknown<'a> {
+    Hidden,
+    NotConfigured,
+    Nameless,
+    Unsure(&'a str),
+    Unread(&'a [String]),
+}
+
+impl Unknown<'_> {
+    /// Returns true if no server has shown the account.
+    pub(super) fn lacks_account(self) -> bool {
+        match self {
+            Self::Hidden | Self::NotConfigured | Self::Nameless => true,
+            Self::Unsure(_) | Self::Unread(_) => false,
+        }
+    }
+}
+
+impl<'a> Case<'a> {
+    /// Returns the worst that any server says. The report of a spare has its locks, but holds nothing back.
+    fn of(account: &'a Account, failed: &'a Failures) -> Self {
+        let unknown = |why| Self::Unknown(why, failed.seen());
+        let (reports, unread) = match account {
+            Account::Read { reports, unread } if !reports.is_empty() => (reports, unread),
+            Account::Read { .. } | Account::Hidden { .. } => return unknown(Unknown::Hidden),
+            Account::NotConfigured => return unknown(Unknown::NotConfigured),
+            Account::Nameless => return unknown(Unknown::Nameless),
+            Account::Missing => return Self::Missing,
+            Account::Down => return Self::Down,
+        };
+        let barred = |bar, has: fn(&AccountReport) -> bool| reports.iter().any(has).then_some(Self::Barred(bar));
+        let held_back = |passwords| {
+            let is_held_back = reports.iter().any(|report| report.held_back == Some(passwords));
+            is_held_back.then(|| Self::HeldBack { passwords, seen: failed.seen() })
+        };
+        // A domain controller counts only its own failures. By its counter of 1, a single typo would explain a lock that
+        // took five, so the highest counter is used, which is that of the PDC emulator.
+        let lock = reports.iter().filter(|report| report.locked).min_by_key(|report| Reverse(report.failures));
+        barred(Bar::Disabled, |report| report.disabled)
+            .or_else(|| lock.map(|lock| Self::Locked(lock, failed.cause(lock, account.has_one_server()))))
+            .or_else(|| barred(Bar::AccountExpired, |report| report.account_expired))
+            .or_else(|| barred(Bar::PasswordExpired, |report| report.password_expired))
+            .or_else(|| barred(Bar::MustChangePassword, |report| report.must_change_password))
+            .or_else(|| barred(Bar::NotNow, |report| report.not_now))
+            .or_else(|| held_back(HeldBack::Unproven))
+            .or_else(|| account.refusals().unrefuted.map(Self::StaleHeldBack))
+            .or_else(|| held_back(HeldBack::Repeated))
+            .or_else(|| reports.iter().find_map(|report| Some(unknown(Unknown::Unsure(report.unsure.as_ref()?)))))
+            .unwrap_or_else(|| {
+                if unread.is_empty() { Self::Open(failed.seen()) } else { unknown(Unknown::Unread(unread)) }
+            })
+    }
+}
+
+impl<'a> Diagnosis<'a> {
+    #[must_use]
+    pub fn of(account: &'a Account, failed: &'a Failures) -> Self {
+        let case = Case::of(account, failed);
+        let is_explained = matches!(&case, Case::Locked(_, cause) if cause.is_known());
+        let external = ExternalFailures::of(account, failed).filter(|_| !is_explained);
+        Self { account, failed, case, refusals: account.refusals(), external, may_lack_repeats: false }
+    }
+
+    /// Adds what the soft lockout does with a name whose account is missing or hidden. It counts those failures itself.
+    #[must_use]
+    pub fn without_account(self, protection: Protection) -> Self {
+        if matches!(self.case, Case::Down) {
+            return self;
+        }
+        let held_back = |passwords| Case::HeldBack { passwords, seen: self.failed.seen() };
+        Self { case: protection.held_back.map_or(self.case, held_back), refusals: protection.refusals, ..self }
+    }
+
+    /// Adds that a password may have been repeated without a trace.
+    #[must_use]
+    pub fn with_lost_repeats(self) -> Self {
+        Self { may_lack_repeats: true, ..self }
+    }
+
+    /// Returns all devices, with a mark on those that have caused the lock.
+    #[must_use]
+    pub fn devices(&self) -> Vec<Offender> {
+        let causes = match &self.case {
+            Case::Locked(lock, cause) => self.failed.sources_of_lock(lock, cause, self.account.has_one_server()),
+            _ => Vec::new(),
+        };
+        let marked =
+            |device: &Offender| Offender { caused_lock: causes.contains(&device.source_key()), ..device.clone() };
+        self.failed.devices.iter().map(marked).collect()
+    }
+
+    pub(super) fn last_login_passes(&self) -> bool {
+        self.failed.last_login.is_some() && !self.refusals.is_last_login_refused
+    }
+
+    /// Adds that a sprayed password of the account was refused. What keeps every password out remains the finding.
+    #[must_use]
+    pub fn after_spray_refusal(self) -> Self {
+        match self.case {
+            Case::Open(..) | Case::Unknown(..) => Self { case: Case::SprayRefused, ..self },
+            _ => self,
+        }
+    }
+
+    /// Returns true if the right password would not get in without the proxy either. That comes before a stop.
+    pub(super) fn is_refused_by_directory(&self) -> bool {
+        matches!(self.case, Case::Locked(..) | Case::Barred(_) | Case::Missing | Case::Down)
+    }
+
+    #[must_use]
+    pub fn finding(&self) -> Finding {
+        if self.account.stop().is_some() && !self.is_refused_by_directory() {
+            return Finding::Stopped;
+        }
+        match &self.case {
+            Case::Open(Seen::Guesses) | Case::Unknown(_, Seen::Guesses) => Finding::Guesses,
+            Case::Open(Seen::OldPassword(_)) | Case::Unknown(_, Seen::OldPassword(_)) => Finding::OldPassword,
+            Case::Open(Seen::Few(_) | Seen::Nothing(_)) => Finding::NothingWrong,
+            Case::Unknown(_, Seen::Few(_) | Seen::Nothing(_)) => Finding::Unknown,
+            Case::HeldBack { .. } | Case::StaleHeldBack(_) | Case::SprayRefused => Finding::HeldBack,
+            Case::Locked(_, Cause::Guesses) => Finding::LockedByGuesses,
+            Case::Locked(_, Cause::OldPassword(_)) => Finding::LockedByOldPassword,
+            Case::Locked(..) => Finding::LockedElsewhere,
+            Case::Barred(Bar::Disabled) => Finding::Disabled,
+            Case::Barred(Bar::AccountExpired) => Finding::AccountExpired,
+            Case::Barred(Bar::PasswordExpired | Bar::MustChangePassword) => Finding::MustChangePassword,
+            Case::Barred(Bar::NotNow) => Finding::NotNow,
+            Case::Missing => Finding::NoAccount,
+            Case::Down => Finding::DirectoryDown,
+        }
+    }
+
+    /// Returns whether the right password lets its owner in, or `None` if that is not known or depends on the application.
+    #[must_use]
+    pub fn can_log_in(&self) -> Option<bool> {
+        if let Some(stop) = self.account.stop()
+            && !self.is_refused_by_directory()
+        {
+            return (stop.all_sources && stop.except_at.is_empty()).then_some(false);
+        }
+        match self.case {
+            Case::Open(..) => Some(true),
+            Case::Unknown(..) | Case::HeldBack { .. } | Case::StaleHeldBack(_) | Case::SprayRefused => None,
+            // A name that has logged in without an account may be a root DN.
+            Case::Missing => self.failed.last_login.is_none().then_some(false),
+            Case::Locked(..) | Case::Barred(_) | Case::Down => Some(false),
+        }
+    }
+}

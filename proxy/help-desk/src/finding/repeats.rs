@@ -1,0 +1,137 @@
+//! Tells the devices that repeat a wrong password from guesses, and from an owner's typing errors.
+
+use std::collections::HashMap;
+
+use bindproxy_core::store::ShortHash;
+
+use super::failures::{Failures, WrongPassword};
+use super::history::HeldBackPassword;
+use crate::api::{FEW_PASSWORDS, Offender, Origin, STORED_PASSWORD_TRIES};
+
+/// More stored passwords than this are a list that somebody goes through again and again.
+const MAX_STORED_PASSWORDS: u32 = 6;
+
+/// The devices that repeat a wrong password.
+#[derive(Clone, Debug)]
+pub(super) struct OldPasswords<'a> {
+    /// One for each password, and at least one for each place.
+    pub(super) devices: u32,
+    pub(super) places: Vec<OldPassword<'a>>,
+    /// True if the cache has more old passwords than these places account for.
+    pub(super) has_unknown_place: bool,
+}
+
+/// A place behind which devices repeat a wrong password.
+#[derive(Clone, Debug)]
+pub(super) struct OldPassword<'a> {
+    pub(super) origin: Origin<'a>,
+    /// Alice's phone, tablet and laptop may each send a token of their own through the mail server.
+    pub(super) devices: u32,
+}
+
+/// The failures of the last stretch of time.
+pub(super) struct Recent<'a> {
+    all: &'a Failures,
+    seconds: u64,
+    pub(super) devices: Vec<&'a Offender>,
+    pub(super) remembered: Vec<WrongPassword>,
+}
+
+impl<'a> Recent<'a> {
+    pub(super) fn within(all: &'a Failures, seconds: u64) -> Self {
+        let devices = all.devices.iter().filter(|device| device.last_seen_seconds_ago <= seconds);
+        let remembered = all.remembered.iter().filter(|password| password.age_seconds <= seconds);
+        Self { all, seconds, devices: devices.collect(), remembered: remembered.copied().collect() }
+    }
+
+    /// Returns true if more passwords have come than devices, two typing errors and the right one account for.
+    pub(super) fn are_guesses(&self) -> bool {
+        let (cached, held_often) = self.stored();
+        let is_guessing =
+            |device: &&Offender| device.guesses() && device.other_passwords() > cached + held_often + FEW_PASSWORDS;
+        // Guesses may be spread over many sources, so the passwords that no device repeats count too.
+        let old = Origin::by_password(self.devices.iter().copied().filter(|device| device.has_old_password()));
+        let repeated = |name: Option<ShortHash>| -> u32 {
+            let is_own = |device: &&Offender| name.is_none_or(|name| device.short_hash.parse() == Ok(name));
+            old.iter().map(Origin::total).filter(is_own).map(|device| device.wrong_passwords().max(1)).sum()
+        };
+        let once = |(name, passwords): (_, u32)| passwords.saturating_sub(repeated(name).max(cached));
+        let wrong = passwords_by_name(&self.remembered).into_iter().map(once).max().unwrap_or(0);
+        let held_back = self.held_back(|held| !held.is_stale).saturating_sub(held_often + 1);
+        self.devices.iter().any(is_guessing) || wrong + held_back > FEW_PASSWORDS
+    }
+
+    /// Returns true if the directory has refused no more passwords than devices account for.
+    pub(super) fn are_all_from_devices(&self) -> bool {
+        let most = self.stored().0.max(FEW_PASSWORDS);
+        !self.are_guesses() && self.devices.iter().all(|device| device.wrong_passwords() <= most)
+    }
+
+    /// The cache tells whether there is an old password, and the tables of devices add where it comes from. They decide
+    /// alone only where the cache does not count the tries: in shadow mode, and after a flush.
+    pub(super) fn old_passwords(&self) -> OldPasswords<'a> {
+        // Two tries from one source are enough. If the tables have lost some, they may have come from one.
+        let listed_tries: u64 = self.all.devices.iter().map(Offender::certain_failures).sum();
+        let is_old = |password: &&WrongPassword| is_stored(password) || password.hits >= listed_tries.max(1);
+        let old: Vec<&WrongPassword> = self.tried().filter(is_old).collect();
+        let cached = most_of_one_name(old.iter().copied());
+
+        let mut senders = Origin::by_password(self.devices.iter().copied());
+        senders.retain(|sender| {
+            sender.repeats() || old.iter().any(|password| password.bits.overlaps(sender.total().wrong_password_bits))
+        });
+        let origins = Origin::by_place(senders.iter().flat_map(Origin::entries).copied());
+        let at_least = u32::try_from(origins.len()).unwrap_or(u32::MAX);
+        // The passwords of a place include Alice's typing errors, so the cache limits how many of them are devices.
+        let most = cached.saturating_sub(at_least.saturating_sub(1));
+        let place = |origin: Origin<'a>| {
+            let of_one_name = origin.entries().iter().filter(|entry| entry.short_hash == origin.total().short_hash);
+            let senders = u32::try_from(Origin::by_source(of_one_name.copied()).len()).unwrap_or(u32::MAX);
+            OldPassword { devices: origin.total().wrong_passwords().min(most).max(senders), origin }
+        };
+        let places: Vec<OldPassword<'_>> = origins.into_iter().map(place).collect();
+        OldPasswords {
+            devices: places.iter().map(|place| place.devices + at_least - 1).fold(cached, u32::max),
+            has_unknown_place: cached > places.iter().map(|place| place.devices).sum(),
+            places,
+        }
+    }
+
+    /// Returns the cached passwords that have come in this stretch of time, however long ago the directory refused them.
+    fn tried(&self) -> impl Iterator<Item = &'a WrongPassword> {
+        self.all
+            .remembered
+            .iter()
+            .filter(|password| password.last_try_seconds_ago.is_none_or(|ago| ago <= self.seconds))
+    }
+
+    /// Returns the numbers of passwords that keep coming, and are in the cache or only held back.
+    fn stored(&self) -> (u32, u32) {
+        // A mended device counts too: the totals of its address still have its password, which is no guess.
+        let cached = most_of_one_name(self.all.remembered.iter().filter(|password| is_stored(password)));
+        let held_often = self.held_back(|held| u64::from(held.tries) >= STORED_PASSWORD_TRIES);
+        if cached + held_often > MAX_STORED_PASSWORDS { (0, 0) } else { (cached, held_often) }
+    }
+
+    fn held_back(&self, is_meant: impl Fn(&HeldBackPassword) -> bool) -> u32 {
+        let recent = self.all.history.held_back.iter().filter(|held| held.age.as_secs() <= self.seconds);
+        recent.map(|held| u32::from(is_meant(held))).sum()
+    }
+}
+
+fn is_stored(password: &WrongPassword) -> bool {
+    password.hits.saturating_add(password.failures.into()) >= STORED_PASSWORD_TRIES
+}
+
+fn most_of_one_name<'a>(passwords: impl IntoIterator<Item = &'a WrongPassword>) -> u32 {
+    passwords_by_name(passwords).into_values().max().unwrap_or(0)
+}
+
+/// Counts the passwords of each name, because one password under three names looks like three.
+fn passwords_by_name<'a>(passwords: impl IntoIterator<Item = &'a WrongPassword>) -> HashMap<Option<ShortHash>, u32> {
+    let mut by_name = HashMap::new();
+    for password in passwords {
+        *by_name.entry(password.name).or_default() += 1;
+    }
+    by_name
+}

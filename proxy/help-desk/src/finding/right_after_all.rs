@@ -1,0 +1,65 @@
+//! Says what to do if a password that the proxy refuses is the right one after all.
+//!
+//! An access rule or a password backend that was down makes the directory refuse a right password like a wrong one. That is
+//! rare, and a phone with an old password is not. So the advice is a step only if something speaks for it, and otherwise a
+//! note among the details.
+
+use super::cause::Seen;
+use super::diagnosis::{Case, Diagnosis};
+use super::sentence::FLUSH;
+use crate::api::Remedy;
+
+enum Advice {
+    Step(String),
+    Note(String),
+}
+
+impl Diagnosis<'_> {
+    pub(super) fn step_for_right_password(&self) -> Option<String> {
+        match self.advice_for_right_password()? {
+            Advice::Step(step) => Some(step),
+            Advice::Note(_) => None,
+        }
+    }
+
+    /// Returns the advice for a refused password that is unlikely to be the right one.
+    #[must_use]
+    pub fn note(&self) -> Option<String> {
+        match self.advice_for_right_password()? {
+            Advice::Step(_) => None,
+            Advice::Note(note) => Some(note),
+        }
+    }
+
+    fn advice_for_right_password(&self) -> Option<Advice> {
+        match (&self.case, self.refusals.failed) {
+            (
+                Case::Open(Seen::OldPassword(_))
+                | Case::Unknown(_, Seen::OldPassword(_))
+                | Case::HeldBack { seen: Seen::OldPassword(_), .. },
+                Some(remedy),
+            ) => Some(self.advice_after_failure(remedy)),
+            (Case::Unknown(unknown, _), _) if unknown.lacks_account() => self.advice_without_account(),
+            _ => None,
+        }
+    }
+
+    fn advice_after_failure(&self, remedy: Remedy) -> Advice {
+        let is_told = matches!(self.case, Case::HeldBack { .. }) && self.refusals.unknown == Some(Remedy::ResetCount);
+        let what = if is_told { format!("reset the failure count first. Then {FLUSH}") } else { self.advice(remedy) };
+        let text = format!(
+            "If the password that failed is the right one, as after the account was disabled for a while, {what}."
+        );
+        if self.refusals.has_failed_after_login { Advice::Step(text) } else { Advice::Note(text) }
+    }
+
+    /// The proxy sees neither the end of a lock nor a new password, and goes on refusing what failed before them. But if Alice
+    /// has logged in since, she has a password that works.
+    fn advice_without_account(&self) -> Option<Advice> {
+        let refused = self.failed.remembered.iter().filter(|password| password.is_still_refused);
+        let last_failure_seconds_ago = refused.map(|password| password.age_seconds).min()?;
+        let has_logged_in_since = self.failed.last_login.is_some_and(|ago| ago.as_secs() < last_failure_seconds_ago);
+        let text = format!("If the password is right now, as after an unlock or a change of the password, {FLUSH}.");
+        Some(if has_logged_in_since { Advice::Note(text) } else { Advice::Step(text) })
+    }
+}

@@ -1,0 +1,390 @@
+//! Puts a diagnosis into words.
+
+use super::account::Account;
+use super::cause::{Cause, Seen};
+use super::diagnosis::{Bar, Case, Diagnosis, Unknown};
+use super::external_failures::ExternalFailures;
+use super::failures::Coverage;
+use super::repeats::{OldPassword, OldPasswords};
+use crate::api::{AccountReport, HeldBack, Offender, Place, Product, Remedy};
+use crate::words::{capitalised, counted, length, shortened};
+
+/// The most devices that get a step of their own.
+pub(super) const MAX_STEPS: usize = 5;
+
+pub(super) const FLUSH: &str = "make bindproxy forget the failed logins (flush)";
+const WITHOUT_PDC_EMULATOR: &str = "The PDC emulator was not read, so failures at other controllers are not seen.";
+const TYPED_TWICE: &str = "the password typed carefully, and once more after a few seconds";
+
+impl Diagnosis<'_> {
+    /// `who` is the person's name.
+    #[must_use]
+    pub fn sentence(&self, who: &str) -> String {
+        let sentence = self.sentence_with_numbers(&shortened(who));
+        if self.account.lacks_pdc_emulator() { format!("{sentence} {WITHOUT_PDC_EMULATOR}") } else { sentence }
+    }
+
+    fn sentence_with_numbers(&self, who: &str) -> String {
+        let numbers = self.external.and_then(ExternalFailures::in_words);
+        if let Some(stop) = self.account.stop() {
+            let numbers = numbers.map(|numbers| format!(" {}.", capitalised(&numbers))).unwrap_or_default();
+            return format!("{}{numbers}", self.sentence_of_stop(stop, who));
+        }
+        match (&self.case, numbers) {
+            (_, None) => self.sentence_of_case(who),
+            (Case::Open(Seen::Few(_) | Seen::Nothing(_)), Some(numbers)) => {
+                format!("{who} can log in, but {numbers}.")
+            }
+            (Case::Locked(lock, cause), Some(numbers)) => {
+                format!("{}. {}. {}.", locked(who, lock), capitalised(&numbers), capitalised(&in_words(cause)))
+            }
+            (_, Some(numbers)) => format!("{} {}.", self.sentence_of_case(who), capitalised(&numbers)),
+        }
+    }
+
+    pub(super) fn sentence_of_case(&self, who: &str) -> String {
+        match &self.case {
+            Case::Open(Seen::Few(_) | Seen::Nothing(_)) if self.may_lack_repeats => {
+                format!("{who} can log in. No old password is known, but {}.", self.failed.coverage.gap())
+            }
+            Case::Open(seen) => open_account(who, seen) + &self.shadow_warning(seen),
+            Case::Unknown(unknown, seen) => unknown_account(*unknown, who, seen) + &self.shadow_warning(seen),
+            Case::HeldBack { passwords, seen: _ } => {
+                let after = format!("after {}, bindproxy holds back", counted(self.refusals.spent.into(), "failure"));
+                let unknown = match self.account {
+                    Account::Missing => " No account has this name, but a root DN needs none.",
+                    Account::Read { reports, .. } if reports.iter().all(|report| !report.lock_hidden) => "",
+                    _ => " The directory does not say if the account is locked.",
+                };
+                let sentence = match (passwords, self.last_login_passes()) {
+                    (HeldBack::Unproven, false) => {
+                        format!("{who} cannot log in for now: {after} every password, to prevent a lockout.")
+                    }
+                    (HeldBack::Unproven, true) => {
+                        format!("{who} cannot log in with a new password: {after} all but that of the last login.")
+                    }
+                    (HeldBack::Repeated, _) => {
+                        format!(
+                            "{who} may need two tries: {after} a new password until it is sent again after a pause."
+                        )
+                    }
+                };
+                sentence + unknown
+            }
+            Case::StaleHeldBack(_) => format!(
+                "{who} may not be able to log in: after {}, bindproxy holds back a password from before the last change, \
+                 which may still be the right one.",
+                counted(self.refusals.spent.into(), "failure")
+            ),
+            Case::SprayRefused => {
+                format!("A password was not tried, because it failed for many other accounts. It may be that of {who}.")
+            }
+            Case::Locked(lock, cause) if cause.is_known() => {
+                format!("{}, by {}.", locked(who, lock), in_words(cause))
+            }
+            Case::Locked(lock, cause) => format!("{}. {}.", locked(who, lock), capitalised(&in_words(cause))),
+            Case::Barred(Bar::Disabled) => format!("The account of {who} is disabled."),
+            Case::Barred(Bar::AccountExpired) => format!("The account of {who} has expired."),
+            Case::Barred(Bar::PasswordExpired) => format!("The password of {who} has expired."),
+            Case::Barred(Bar::MustChangePassword) if self.refusals.unknown.is_some() => {
+                format!(
+                    "{who} must change the password, but bindproxy holds the temporary one back, to prevent a lockout."
+                )
+            }
+            Case::Barred(Bar::MustChangePassword) => format!("{who} must change the password."),
+            Case::Barred(Bar::NotNow) => format!("The directory does not let {who} in at this time."),
+            Case::Missing if self.failed.last_login.is_none() => format!("No account has the name {who}."),
+            Case::Missing => format!("No account has the name {who}, but it has logged in."),
+            Case::Down => "The directory is down.".to_owned(),
+        }
+    }
+
+    /// Nothing keeps a phone's old password from the directory if its listener is in shadow mode.
+    fn shadow_warning(&self, seen: &Seen<'_>) -> String {
+        if !matches!(seen, Seen::OldPassword(old) if old.places.iter().any(|place| place.origin.total().is_in_shadow)) {
+            return String::new();
+        }
+        let counters = self.account.reports().iter().filter(|report| !report.failures_hidden);
+        match counters.filter_map(|report| report.max_failures?.checked_sub(report.failures)).min() {
+            Some(1) => " Shadow mode forwards it, and the next failure locks the account.".to_owned(),
+            Some(left @ 2..) => format!(" Shadow mode forwards it, and {left} more failures lock the account."),
+            Some(0) | None => " Shadow mode forwards it, so it can lock the account.".to_owned(),
+        }
+    }
+
+    /// Returns the part of the sentence that tells the cause of a lock, to stand by itself.
+    #[must_use]
+    pub fn cause(&self) -> Option<String> {
+        let Case::Locked(_, cause) = &self.case else { return None };
+        Some(capitalised(&in_words(cause)))
+    }
+
+    /// Returns what to do now, in this order. `places` check passwords without the proxy.
+    #[must_use]
+    pub fn next_steps(&self, who: &str, places: &[Place]) -> Vec<String> {
+        let Some(stop) = self.account.stop() else { return self.steps_without_stop(who, places) };
+        let mut steps = self.steps_of_stop(stop, &shortened(who));
+        if self.is_refused_by_directory() {
+            // The first step of a stop asks the owner, as that of a lock by guesses does.
+            if matches!(self.case, Case::Locked(_, Cause::Guesses)) {
+                steps.remove(0);
+            }
+            return [self.steps_without_stop(who, places), steps].concat();
+        }
+        if self.refusals.unknown == Some(Remedy::ResetCount) {
+            steps.push(format!(
+                "For a new password, one more failure would lock the account. So also {}.",
+                self.reset_count()
+            ));
+        }
+        [steps, self.steps_elsewhere(places)].concat()
+    }
+
+    fn steps_without_stop(&self, who: &str, places: &[Place]) -> Vec<String> {
+        let mut steps = [self.steps_of_case(who), self.steps_elsewhere(places)].concat();
+        match (&self.case, self.refusals.unknown) {
+            (Case::Barred(Bar::MustChangePassword | Bar::PasswordExpired), Some(remedy)) => {
+                steps.insert(0, format!("First {}.", self.advice(remedy)));
+            }
+            // This comes after the search for the cause, which would lock the account again.
+            (Case::Locked(lock, cause), _) if !cause.is_known() => {
+                let wait = if lock.locked_until.is_some() { ", or wait until the lock ends" } else { "" };
+                steps
+                    .push(format!("Unlock the account in the directory{wait}. If the failures go on, it locks again."));
+            }
+            _ => steps.extend(self.step_for_right_password()),
+        }
+        steps
+    }
+
+    fn steps_of_case(&self, who: &str) -> Vec<String> {
+        let who = &*shortened(who);
+        let one = |step: &str| vec![step.to_owned()];
+        match &self.case {
+            Case::Open(seen @ Seen::OldPassword(_)) => {
+                let mut steps = about(seen, who);
+                steps.last_mut().into_iter().for_each(|step| step.push_str(" Nothing has to be unlocked."));
+                steps
+            }
+            Case::Open(Seen::Nothing(_)) if self.external.is_some() => Vec::new(),
+            Case::Open(seen) => about(seen, who),
+            Case::Unknown(_, seen) => {
+                [one("Look at the account in the directory, and unlock it if it is locked."), about(seen, who)].concat()
+            }
+            Case::HeldBack { passwords, seen, .. } => {
+                let wait = match passwords {
+                    HeldBack::Unproven if self.refusals.unknown == Some(Remedy::ResetCount) => format!(
+                        "One more failure would lock the account, so a flush does not help. Instead, {}.",
+                        self.reset_count()
+                    ),
+                    HeldBack::Unproven if self.account.reports().iter().all(|report| report.failures_hidden) => {
+                        format!(
+                            "{}, also after an unlock or a reset of the password, which it may not see. Then have {TYPED_TWICE}.",
+                            capitalised(FLUSH)
+                        )
+                    }
+                    HeldBack::Unproven => format!("{}. Then have {TYPED_TWICE}.", capitalised(FLUSH)),
+                    HeldBack::Repeated => format!("Have {TYPED_TWICE}."),
+                };
+                match seen {
+                    Seen::Guesses | Seen::OldPassword(_) => [about(seen, who), vec![wait]].concat(),
+                    Seen::Few(_) | Seen::Nothing(_) => vec![wait],
+                }
+            }
+            Case::StaleHeldBack(remedy) => vec![
+                format!(
+                    "If {who} has kept the same password, or has tried the new one before it was set, {}.",
+                    self.advice(*remedy)
+                ),
+                "Otherwise it comes from a device that was not updated, and a new password gets in by its second try."
+                    .to_owned(),
+            ],
+            Case::SprayRefused => vec![format!(
+                "If {who} cannot log in, set another password. Or make bindproxy forget the failed logins (flush): it \
+                 then tries the next password. Have that one changed, because strangers guess it."
+            )],
+            Case::Locked(_, Cause::OldPassword(old)) => {
+                let enter = format!("Enter the new password {}. Then unlock the account in the directory.", on(old));
+                [find(old), vec![enter]].concat()
+            }
+            Case::Locked(_, Cause::Guesses) => vec![
+                format!("Ask {who}. If it was somebody else, tell security before you unlock."),
+                "Unlock the account or reset the password in the directory.".to_owned(),
+            ],
+            Case::Locked(..) => Vec::new(),
+            Case::Barred(Bar::MustChangePassword) => one("Until then the directory refuses everything else."),
+            Case::Barred(Bar::PasswordExpired) => one("Have the password changed, or reset it in the directory."),
+            Case::Barred(Bar::Disabled | Bar::AccountExpired) => {
+                one("Only an administrator of the directory can change that.")
+            }
+            Case::Barred(Bar::NotNow) => {
+                one("Look at the account's logon hours and first day in the directory, and at a delay after failures.")
+            }
+            Case::Missing if self.failed.last_login.is_none() => one("Check the spelling, or try the mail address."),
+            Case::Missing => one("A root DN needs no account. Otherwise it was deleted or renamed since."),
+            Case::Down => {
+                one("Tell the administrators of the directory. Until it is back, nobody can log in through bindproxy.")
+            }
+        }
+    }
+
+    pub(super) fn advice(&self, remedy: Remedy) -> String {
+        match remedy {
+            Remedy::Flush => FLUSH.to_owned(),
+            Remedy::ResetCount => format!("{}. Then {FLUSH}", self.reset_count()),
+        }
+    }
+
+    fn reset_count(&self) -> String {
+        let how = match self.account.product() {
+            Some(Product::OpenLdap) => ": delete the account's pwdFailureTime with ldapmodify -e relax",
+            Some(Product::DirectoryServer389) => ": set the account's passwordRetryCount to 0",
+            Some(Product::ActiveDirectory | Product::Samba | Product::FreeIpa) => {
+                ": unlock the account, although it is not locked"
+            }
+            None => "",
+        };
+        format!("reset the failure count in the directory{how}")
+    }
+}
+
+fn open_account(who: &str, seen: &Seen<'_>) -> String {
+    match seen {
+        Seen::Guesses => format!("Somebody tries different passwords for {who}. The account is not locked."),
+        Seen::OldPassword(old) => format!("{who} can log in. {}.", still_sending(old)),
+        Seen::Few(_) | Seen::Nothing(_) => format!("{who} can log in. Nothing is wrong here."),
+    }
+}
+
+fn unknown_account(unknown: Unknown<'_>, who: &str, seen: &Seen<'_>) -> String {
+    // Without the state of the account, a refused password need not be an old one: the account may have been locked.
+    let lacks_account = unknown.lacks_account();
+    let unknown = |whom: &str| match unknown {
+        Unknown::Hidden => format!("The directory does not say if {whom} is locked out."),
+        Unknown::NotConfigured => {
+            format!(
+                "It is not known if {whom} is locked out, because `directory` is not set in bindproxy's configuration."
+            )
+        }
+        Unknown::Nameless => {
+            format!(
+                "It is not known if {whom} is locked out, because bindproxy needs the whole name to ask the directory."
+            )
+        }
+        Unknown::Unsure(why) => format!("It is not known if the directory lets {whom} in: {why}."),
+        Unknown::Unread(servers) => format!("{} did not say if {whom} is locked out.", servers.join(", ")),
+    };
+    match seen {
+        Seen::Guesses => format!("Somebody tries different passwords for {who}. {}", unknown("the owner")),
+        Seen::OldPassword(old) if lacks_account => {
+            let sending = match old.devices {
+                1 => "One device keeps".to_owned(),
+                several => format!("{several} devices keep"),
+            };
+            format!("{sending} sending a password for {who} that the directory has refused. {}", unknown("the owner"))
+        }
+        Seen::OldPassword(old) => format!("{} for {who}. {}", still_sending(old), unknown("the owner")),
+        Seen::Few(_) | Seen::Nothing(_) => unknown(who),
+    }
+}
+
+fn still_sending(old: &OldPasswords<'_>) -> String {
+    match old.devices {
+        1 => "One device still sends an old password".to_owned(),
+        several => format!("{several} devices still send an old password"),
+    }
+}
+
+fn locked(who: &str, lock: &AccountReport) -> String {
+    match &lock.locked_until {
+        Some(until) => {
+            format!("{who} is locked out {}", for_and_until(lock.locked_for_seconds.unwrap_or_default(), until))
+        }
+        None if lock.max_failures.is_some() => {
+            format!("{who} is locked out until an administrator unlocks the account")
+        }
+        // Without the policy, a lock with an end looks like one without.
+        None => format!("{who} is locked out"),
+    }
+}
+
+fn in_words(cause: &Cause<'_>) -> String {
+    match cause {
+        Cause::OldPassword(old) if old.devices > 1 => {
+            format!("{} devices with an old password", old.devices)
+        }
+        Cause::OldPassword(_) => "a device with an old password".to_owned(),
+        Cause::Guesses => "different passwords".to_owned(),
+        Cause::RefusedAtLock => "logins were refused here as it locked, and may or may not be the cause".to_owned(),
+        Cause::TooFew => "the failures known here are too few to have caused that".to_owned(),
+        Cause::Elsewhere { has_later_ones: true } => "no failure passed here before the lock".to_owned(),
+        Cause::Elsewhere { .. } => "no failure passed here".to_owned(),
+        Cause::Unknown(coverage) => format!("the cause is not known: {}", coverage.gap()),
+    }
+}
+
+fn about(seen: &Seen<'_>, who: &str) -> Vec<String> {
+    let look = |what: String| vec![format!("Look at the application's log: {what}.")];
+    match seen {
+        Seen::Guesses => vec![format!("Ask {who}. If it was somebody else, tell security.")],
+        Seen::OldPassword(old) => {
+            let enter = format!("Enter the new password {}, or remove the account from it.", on(old));
+            [find(old), vec![enter]].concat()
+        }
+        Seen::Few(seconds) => vec![format!("A login failed {} ago. Ask {who} to try again.", length(*seconds))],
+        Seen::Nothing(Coverage::Exact(time)) => {
+            look(format!("no failure of this name passed here in the last {}", length(time.as_secs().min(24 * 3600))))
+        }
+        Seen::Nothing(coverage) => look(format!("no failure of this name is known, but {}", coverage.gap())),
+    }
+}
+
+fn on(old: &OldPasswords<'_>) -> &'static str {
+    if old.devices > 1 { "on each device" } else { "there" }
+}
+
+fn find(old: &OldPasswords<'_>) -> Vec<String> {
+    const UNKNOWN_PLACE: &str = "bindproxy shows its address when it tries again.";
+    let step = |(number, OldPassword { origin, devices }): (usize, &OldPassword<'_>)| {
+        let (find, it) = match (devices, old.devices) {
+            (several @ 2.., _) => (format!("Find {several} devices. They come"), "them"),
+            (_, 1) => ("Find the device. It comes".to_owned(), "it"),
+            (_, _) => (format!("Find device {number}. It comes"), "it"),
+        };
+        let addresses = origin.addresses_in_words();
+        match (origin.total(), origin.addresses().len()) {
+            (Offender { source_name: Some(place), hint: Some(hint), .. }, 1) => {
+                format!("{find} through {place}, which knows {it}: {hint}")
+            }
+            (Offender { source_name: Some(place), hint: Some(hint), .. }, several) => {
+                format!("{find} from {several} addresses of {place}, which knows {it}: {hint}")
+            }
+            (Offender { source_name: Some(place), is_application: true, .. }, _) => format!("{find} through {place}."),
+            (Offender { source_name: Some(place), .. }, 1) => format!("{find} through {place} ({addresses})."),
+            (Offender { source_name: Some(place), .. }, _) => format!("{find} through {place}, from {addresses}."),
+            (Offender { source_name: None, .. }, _) => format!("{find} from {addresses}."),
+        }
+    };
+    let mut steps: Vec<String> = (1..).zip(&old.places).take(MAX_STEPS).map(step).collect();
+    if old.places.is_empty() {
+        steps.push(format!("Find {} device. {UNKNOWN_PLACE}", if old.devices > 1 { "each" } else { "the" }));
+    } else if old.places.len() > MAX_STEPS {
+        steps.push("Find the other devices in the list.".to_owned());
+    } else if old.has_unknown_place {
+        steps.push(format!("Find each other device. {UNKNOWN_PLACE}"));
+    }
+    steps
+}
+
+/// Writes the rest of a lock or a stop, as in `for 23 minutes, until 2026-12-22 14:31 UTC`.
+pub(super) fn for_and_until(seconds: u64, until: &str) -> String {
+    format!("for {}, until {}", counted(seconds.div_ceil(60), "minute"), minute_of(until))
+}
+
+/// Shortens `2026-12-22T14:31:00Z` to `2026-12-22 14:31 UTC`.
+fn minute_of(time: &str) -> String {
+    match (time.get(..10), time.get(11..16)) {
+        (Some(day), Some(minute)) => format!("{day} {minute} UTC"),
+        _ => time.to_owned(),
+    }
+}

@@ -1,0 +1,115 @@
+//! Puts into words that the limit on guessing has stopped some sources of an account, or all.
+
+use std::net::Ipv6Addr;
+
+use super::diagnosis::{Case, Diagnosis};
+use super::sentence::{FLUSH, MAX_STEPS, for_and_until};
+use crate::api::{HeldBack, StopReport, StoppedSource};
+use crate::words::number;
+
+/// The most sources that a sentence names.
+const MAX_NAMED: usize = 3;
+
+impl Diagnosis<'_> {
+    /// Says where the right password is refused, and what holds everywhere else.
+    pub(super) fn sentence_of_stop(&self, stop: &StopReport, who: &str) -> String {
+        let time = for_and_until(stop.remaining_seconds, &stop.until);
+        let place = place(stop);
+        if self.is_refused_by_directory() {
+            let obstacle = self.sentence_of_case(who);
+            return format!(
+                "{obstacle} Besides, after too many guesses, bindproxy refuses every password {place} {time}."
+            );
+        }
+        let cannot = if stop.except_at.is_empty() { "cannot" } else { "may not be able to" };
+        let stopped = format!("{who} {cannot} log in {place} {time}, because too many different passwords");
+        if stop.all_sources {
+            format!("{stopped} were tried. Logins that do not pass bindproxy are not affected.")
+        } else {
+            format!("{stopped} came from there. {}", self.other_applications(stop, who))
+        }
+    }
+
+    fn other_applications(&self, stop: &StopReport, who: &str) -> String {
+        // Behind a mesh, the wiki has the address of the webmail, and is stopped with it.
+        let are_all_named = stop.sources.iter().all(|source| source.is_application);
+        let others = if are_all_named { "Other applications" } else { "Applications at other addresses" };
+        let rest = match (&self.case, self.last_login_passes()) {
+            (Case::Open(_), _) | (Case::HeldBack { passwords: HeldBack::Repeated, .. }, true) => "still work",
+            (Case::HeldBack { passwords: HeldBack::Repeated, .. }, false) => "still work, but may need two tries",
+            (Case::HeldBack { .. }, true) => "work only with the password of the last login",
+            (Case::HeldBack { .. }, false) => {
+                "do not work either: bindproxy holds back every password, to prevent a lockout"
+            }
+            _ => return format!("{others} are not stopped. {}", self.sentence_of_case(who)),
+        };
+        format!("{others} {rest}.")
+    }
+
+    pub(super) fn steps_of_stop(&self, stop: &StopReport, who: &str) -> Vec<String> {
+        let mut steps = vec![format!("Ask {who}. If it was somebody else, tell security.")];
+        steps.extend(stop.sources.iter().take(MAX_STEPS).map(find_guesser));
+        if stop.all_sources {
+            steps.push(
+                "Find the guesser in the logs of the applications from which the passwords come, and block him."
+                    .to_owned(),
+            );
+        }
+        steps.push(format!(
+            "Wait, or have the password changed, or {FLUSH}. Each of these ends the refusal, but also gives the guesser a \
+             new allowance."
+        ));
+        steps.push(
+            "Unlocking the account in the directory does nothing about this refusal, which comes from bindproxy. Flush \
+             after an unlock, and after a change of the password that has not helped within a few seconds."
+                .to_owned(),
+        );
+        if !stop.except_at.is_empty() {
+            let members = stop.except_at.join(", ");
+            let whom = if stop.has_application() { "no application by its name" } else { "nobody" };
+            steps.push(format!("Update {members}: an earlier release stops {whom}, so logins and guesses pass there."));
+        }
+        steps
+    }
+}
+
+fn place(stop: &StopReport) -> String {
+    if stop.all_sources {
+        return "at any application that uses bindproxy".to_owned();
+    }
+    let mut names: Vec<String> = stop.sources.iter().take(MAX_NAMED).map(name).collect();
+    if stop.sources.len() > MAX_NAMED {
+        names.push(format!("{} more", number((stop.sources.len() - MAX_NAMED) as u64)));
+    }
+    format!("through {}", names.join(" or "))
+}
+
+fn name(StoppedSource { source, source_name, is_application, hint: _ }: &StoppedSource) -> String {
+    match source_name {
+        Some(name) if *is_application => name.clone(),
+        Some(name) => format!("{name} ({})", stopped_addresses(source)),
+        None if source == "local" => "the unix socket".to_owned(),
+        None => stopped_addresses(source),
+    }
+}
+
+/// Returns the /64 of an IPv6 address, because all of it is stopped.
+fn stopped_addresses(source: &str) -> String {
+    match source.parse::<Ipv6Addr>() {
+        Ok(address) => format!("{}/64", Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64))),
+        Err(_) => source.to_owned(),
+    }
+}
+
+fn find_guesser(source: &StoppedSource) -> String {
+    match source {
+        StoppedSource { source_name: Some(place), hint: Some(hint), .. } => {
+            format!("Find the guesser, and block him. {place} knows his address: {hint}")
+        }
+        // The /64 may hold all pods of a node, and the address tells which of them to look at.
+        StoppedSource { source: address, is_application: false, .. } if address.parse::<Ipv6Addr>().is_ok() => {
+            format!("Find the guesser, and block him. He comes through {}, and has used {address}.", name(source))
+        }
+        _ => format!("Find the guesser, and block him. He comes through {}.", name(source)),
+    }
+}

@@ -1,0 +1,173 @@
+//! Formats the answer of `explain`.
+
+use std::fmt::Write as _;
+
+use bindproxy_terminal::{safe, whole};
+
+use super::layout::{age, facts, table, without, yes};
+use super::offenders::devices;
+use super::people::person;
+use crate::api::{AccountReport, Explanation};
+use crate::words::NOT_THE_CAUSE;
+
+pub fn explanation(explanation: &Explanation) -> String {
+    let directories = explanation.directories.iter().map(|report| {
+        let said = match (&report.account, &report.error) {
+            (Some(account), _) => account_state(account),
+            (None, error) => whole(error.as_deref().unwrap_or("unknown")),
+        };
+        (format!("at {}", safe(&report.upstream)), said)
+    });
+    let directories: Vec<_> = directories.collect();
+    let person = explanation.person.as_ref();
+    let mut all: Vec<_> = person.map(|person| ("person", self::person(person))).into_iter().collect();
+    all.extend([
+        ("name", person.map_or_else(|| safe(&explanation.name), |person| safe(&person.dn))),
+        ("in the log", safe(&explanation.short_hash)),
+        (
+            "last login",
+            if explanation.known_good { "its password is good unless it has changed since" } else { "none is known" }
+                .to_owned(),
+        ),
+        ("next bind", safe(&explanation.next)),
+    ]);
+    all.extend(explanation.note.as_deref().map(|note| ("note", whole(note))));
+    all.extend(explanation.in_flight.then(|| ("right now", "a bind waits for the directory's answer".to_owned())));
+    all.extend(directories.iter().map(|(upstream, said)| (upstream.as_str(), said.clone())));
+    let mut text = format!("{}\n", whole(&explanation.sentence));
+    for (number, step) in (1..).zip(&explanation.next_steps) {
+        let _ = writeln!(text, "  {number}. {}", whole(step));
+    }
+    text.push('\n');
+    text += &facts(&all);
+    let (sources, others) = explanation.sources();
+    if !sources.is_empty() {
+        text.push('\n');
+        text.push_str(&devices(&sources));
+    }
+    if !others.is_empty() {
+        let _ = write!(text, "\n{NOT_THE_CAUSE}\n{}", devices(&others));
+    }
+    if !explanation.entries.is_empty() {
+        text.push('\n');
+        text.push_str(&explained_entries(explanation));
+    }
+    if explanation.answered.len() + explanation.missing.len() > 1 {
+        text.push('\n');
+        text.push_str(&explained_members(explanation));
+    }
+    text.push_str(&without(&explanation.missing));
+    text
+}
+
+/// Describes an account, as in `locked until 2026-12-17T19:00:00Z, 3 failures count, password changed 2026-12-01...`.
+fn account_state(account: &AccountReport) -> String {
+    let AccountReport {
+        locked,
+        must_change_password,
+        disabled,
+        password_expired,
+        account_expired,
+        not_now,
+        unsure,
+        locked_until,
+        locked_for_seconds: _,
+        password_changed,
+        entry_changed,
+        failures,
+        failures_hidden,
+        lock_hidden,
+        held_back_from,
+        held_back,
+        refusals: _,
+        stop: _,
+        max_failures,
+        failures_within_seconds: _,
+        last_failure_seconds_ago: _,
+        server: _,
+    } = account;
+    let mut parts = vec![match (locked, locked_until) {
+        (false, _) if *lock_hidden => "lock not known".to_owned(),
+        (false, _) => "no lock".to_owned(),
+        (true, Some(until)) => format!("locked until {}", safe(until)),
+        (true, None) if max_failures.is_some() => "locked until an administrator unlocks it".to_owned(),
+        (true, None) => "locked".to_owned(),
+    }];
+    parts.extend(disabled.then(|| "disabled".to_owned()));
+    parts.extend(account_expired.then(|| "expired".to_owned()));
+    parts.extend(not_now.then(|| "not valid at this time".to_owned()));
+    parts.extend(password_expired.then(|| "password expired".to_owned()));
+    parts.extend(unsure.as_deref().map(whole));
+    parts.extend(must_change_password.then(|| "must change the password".to_owned()));
+    parts.push(match failures {
+        _ if *failures_hidden => "failures not known".to_owned(),
+        1 => "1 failure counts".to_owned(),
+        failures => format!("{failures} failures count"),
+    });
+    parts.extend(held_back_from.map(|limit| match held_back {
+        Some(held_back) => held_back.in_words().to_owned(),
+        None => format!("new passwords are held back from {limit} on"),
+    }));
+    parts.extend(password_changed.as_ref().map(|time| format!("password changed {}", safe(time))));
+    parts.extend(entry_changed.as_ref().map(|time| format!("entry changed {}", safe(time))));
+    parts.join(", ")
+}
+
+fn explained_entries(explanation: &Explanation) -> String {
+    let has_several_names = explanation.entries.windows(2).any(|pair| pair[0].short_hash != pair[1].short_hash);
+    let rows: Vec<_> = (1..)
+        .zip(&explanation.entries)
+        .map(|(number, entry): (usize, _)| {
+            [
+                match entry.short_hash.as_deref().filter(|_| has_several_names) {
+                    Some(name) => format!("{number}, as {}", safe(name)),
+                    None => number.to_string(),
+                },
+                age(entry.age_seconds),
+                age(entry.remaining_seconds),
+                entry.failures.to_string(),
+                entry.hits.to_string(),
+                entry.result_code.to_string(),
+                entry.still_refused().to_owned(),
+                if entry.diagnostic.is_empty() { "-".to_owned() } else { safe(&entry.diagnostic) },
+            ]
+        })
+        .collect();
+    let headings = [
+        if has_several_names { ">FAILED BIND" } else { ">WRONG PASSWORD" },
+        ">AGE",
+        ">REMAINING",
+        ">FORWARDED",
+        ">REFUSED HERE",
+        ">CODE",
+        "STILL REFUSED",
+        "DIAGNOSTIC",
+    ];
+    let mut text = table(headings, &rows);
+    if explanation.truncated {
+        text.push_str("There are more.\n");
+    }
+    text
+}
+
+/// Lists the members' views: a row for each failure that a member knows, or one row if it knows none.
+fn explained_members(explanation: &Explanation) -> String {
+    let mut rows = Vec::new();
+    for node in &explanation.nodes {
+        let row = |cells: [String; 4]| {
+            let [number, remaining, failures, hits] = cells;
+            [safe(&node.node), yes(node.known_good), yes(node.in_flight), number, remaining, failures, hits]
+        };
+        if node.entries.is_empty() {
+            rows.push(row([(); 4].map(|()| "-".to_owned())));
+        }
+        rows.extend(node.entries.iter().map(|entry| {
+            let number = entry.entry.saturating_add(1).to_string();
+            row([number, age(entry.remaining_seconds), entry.failures.to_string(), entry.hits.to_string()])
+        }));
+    }
+    table(
+        ["MEMBER", "KNOWS A LOGIN", "BIND WAITING", ">WRONG PASSWORD", ">REMAINING", ">FORWARDED", ">REFUSED HERE"],
+        &rows,
+    )
+}

@@ -1,0 +1,102 @@
+//! Formats the answer of `offenders`.
+
+use bindproxy_terminal::safe;
+
+use super::layout::{age, list, table, without};
+use super::people::{person, place};
+use crate::api::{Offender, Offenders, Origin};
+use crate::words::number;
+
+const COLUMNS: [&str; 8] =
+    ["PERSON", "COMES FROM", "LISTENER", ">REFUSED HERE", ">FORWARDED", ">PASSWORDS", ">FIRST SEEN", ">LAST SEEN"];
+
+pub fn offenders(report: &Offenders) -> String {
+    let Offenders { offenders, truncated, answered, missing } = report;
+    let offenders = &Offender::by_account(offenders);
+    let mut text = if offenders.is_empty() && !truncated {
+        "No device keeps sending a wrong password.\n".to_owned()
+    } else if answered.len() + missing.len() > 1 {
+        offenders_of_members(offenders)
+    } else {
+        offenders_of_one(offenders)
+    };
+    if *truncated {
+        text.push_str("There are more: --limit shows up to 1000.\n");
+    }
+    text.push_str(&without(missing));
+    text
+}
+
+/// Formats a count that may be too high as a range.
+fn suppressed(offender: &Offender) -> String {
+    let count = match offender.overcount {
+        0 => offender.suppressed.to_string(),
+        overcount => format!("{}..{}", offender.suppressed.saturating_sub(overcount), offender.suppressed),
+    };
+    with_held_back(count, offender.held_back)
+}
+
+/// Adds to a count of refused binds how many of them were held back.
+pub(super) fn with_held_back(count: String, held_back: u64) -> String {
+    if held_back == 0 { count } else { format!("{count} ({} held back)", number(held_back)) }
+}
+
+/// Adds to the forwarded binds how many only met a lock, so that a phone with the right password does not look guilty.
+fn forwarded(offender: &Offender) -> String {
+    match offender.barred {
+        0 => offender.forwarded.to_string(),
+        barred => format!("{} ({} barred)", offender.forwarded, number(barred)),
+    }
+}
+
+fn offender_cells(offender: &Offender) -> [String; 8] {
+    [
+        offender.person.as_ref().map_or_else(|| safe(&offender.name), person),
+        place(offender, &offender.source),
+        safe(&offender.listener),
+        suppressed(offender),
+        forwarded(offender),
+        passwords(offender),
+        age(offender.first_seen_seconds_ago),
+        age(offender.last_seen_seconds_ago),
+    ]
+}
+
+/// Formats the number of different passwords. A device with an old password has one, and a brute-force attack has many.
+fn passwords(offender: &Offender) -> String {
+    match offender.passwords {
+        0 => "-".to_owned(),
+        few @ 1..=5 => few.to_string(),
+        many => format!("~{many}"),
+    }
+}
+
+/// Describes the sources of one account, a line for each.
+pub(super) fn devices(sources: &[Origin<'_>]) -> String {
+    let rows: Vec<_> = sources
+        .iter()
+        .map(|origin| {
+            let [_, _, listener, suppressed, forwarded, passwords, first, last] = offender_cells(origin.total());
+            let source = place(origin.total(), &origin.addresses_in_words());
+            [source, listener, suppressed, forwarded, passwords, first, last]
+        })
+        .collect();
+    table(["COMES FROM", "LISTENER", ">REFUSED HERE", ">FORWARDED", ">PASSWORDS", ">FIRST SEEN", ">LAST SEEN"], &rows)
+}
+
+fn offenders_of_one(offenders: &[Offender]) -> String {
+    let rows: Vec<_> = offenders.iter().map(offender_cells).collect();
+    table(COLUMNS, &rows)
+}
+
+fn offenders_of_members(offenders: &[Offender]) -> String {
+    let rows: Vec<_> = offenders
+        .iter()
+        .map(|offender| {
+            let [name, source, listener, suppressed, forwarded, passwords, first, last] = offender_cells(offender);
+            [name, source, listener, suppressed, forwarded, passwords, first, last, list(&offender.nodes)]
+        })
+        .collect();
+    let [name, source, listener, suppressed, forwarded, passwords, first, last] = COLUMNS;
+    table([name, source, listener, suppressed, forwarded, passwords, first, last, "MEMBERS"], &rows)
+}

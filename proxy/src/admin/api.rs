@@ -1,0 +1,45 @@
+//! The trait that provides the JSON API's answers.
+
+use bindproxy_help_desk::api::{
+    CheckReport, Explanation, FlushReport, FlushRequest, LockedAccounts, Offenders, Report, SprayReport, StatusReport,
+    Unresolved,
+};
+use bindproxy_status::PodStatus;
+
+use crate::cluster::peers::Awaited;
+use crate::config::SearchRule;
+
+/// Provides the answers of the API. The methods run on the control thread and must not block. Those that concern the
+/// whole cluster ask the other members, with a time limit.
+pub trait AdminApi: Send + Sync {
+    /// Returns the status without asking the other members, so their modes are unknown.
+    fn status(&self) -> StatusReport;
+    /// Returns the status with the mode of each member.
+    fn status_with_modes(&self) -> Awaited<'_, StatusReport> {
+        Box::pin(async { self.status() })
+    }
+    /// Returns the part of the status that needs no token.
+    fn pod_status(&self) -> PodStatus;
+    /// Returns the devices that keep sending wrong passwords, at most `limit`.
+    fn offenders(&self, limit: usize) -> Awaited<'_, Offenders>;
+    /// Explains why somebody cannot log in. `who` is a login, a mail address, a part of a name, a bind name, or a short
+    /// hash from the log (`~1a2b3c4d`).
+    fn explain(&self, who: String) -> Awaited<'_, Result<Explanation, Unresolved>>;
+    /// Returns the passwords that have failed for many accounts, and the accounts that have one.
+    fn sprays(&self) -> Awaited<'_, SprayReport>;
+    /// Returns the accounts that the directories have locked.
+    fn locked(&self) -> Awaited<'_, LockedAccounts>;
+    /// Forgets failed binds, here and at the other members. A name may be written as for [`Self::explain`], but not
+    /// in part. `by` is the person who asked, if they logged in.
+    fn flush(&self, request: FlushRequest, by: Option<String>) -> Awaited<'_, Result<FlushReport, Unresolved>>;
+    /// Connects to each upstream and relay target.
+    fn check(&self) -> Awaited<'_, CheckReport>;
+    /// Returns the counts of the last `days` days, today included, and the devices to work through.
+    fn report(&self, days: u32) -> Awaited<'_, Report>;
+    /// Returns the active rules of the search cache.
+    fn search_rules(&self) -> Vec<SearchRule> {
+        Vec::new()
+    }
+    /// Updates the gauges that are only computed for a scrape. Called before the metrics are rendered.
+    fn before_scrape(&self) {}
+}
