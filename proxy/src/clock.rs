@@ -12,33 +12,28 @@ pub struct Clock {
 
 impl Clock {
     /// Starts a clock whose current tick is one hour, so that "an hour ago" does not underflow.
-    #[must_use]
     #[expect(clippy::disallowed_methods, reason = "the shell's clock is read here and nowhere else")]
     pub fn start() -> Self {
         Self { origin: Instant::now() }
     }
 
     /// Returns the current time with full precision, for measurements.
-    #[must_use]
     #[expect(clippy::disallowed_methods, reason = "the shell's clock is read here and nowhere else")]
     pub fn precise(&self) -> Precise {
         Precise(Instant::now())
     }
 
     /// Returns the wall-clock time since 1970. Directories stamp failed binds and password changes with it.
-    #[must_use]
     #[expect(clippy::disallowed_methods, reason = "the shell's clock is read here and nowhere else")]
     pub fn since_1970(&self) -> Duration {
         std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default()
     }
 
     /// Converts a precise point in time to a tick.
-    #[must_use]
     pub fn tick_of(&self, Precise(instant): Precise) -> ProcessTick {
         ProcessTick(ORIGIN_OFFSET_MS).after(instant.duration_since(self.origin))
     }
 
-    #[must_use]
     pub fn now(&self) -> ProcessTick {
         self.tick_of(self.precise())
     }
@@ -49,7 +44,6 @@ impl Clock {
 pub struct Precise(Instant);
 
 impl Precise {
-    #[must_use]
     pub fn elapsed(self) -> Duration {
         self.0.elapsed()
     }

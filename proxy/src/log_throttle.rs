@@ -12,7 +12,6 @@ pub struct LogThrottle {
 }
 
 impl LogThrottle {
-    #[must_use]
     pub const fn every(interval: Duration) -> Self {
         Self { interval, last: Mutex::new(None) }
     }

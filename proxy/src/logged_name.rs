@@ -15,7 +15,6 @@ pub enum LoggedName<'a> {
 
 impl<'a> LoggedName<'a> {
     /// Returns the hash if `redact` is set (`logging.redactNames`), or else the name.
-    #[must_use]
     pub fn new(name: &'a [u8], hash: u32, redact: bool) -> Self {
         if redact { Self::Redacted(ShortHash(hash)) } else { Self::Plain(name) }
     }

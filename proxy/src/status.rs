@@ -63,7 +63,6 @@ pub struct Status {
 
 impl Status {
     /// Creates the status of a process that started at `started` and does not listen yet.
-    #[must_use]
     pub fn new(started: ProcessTick) -> Self {
         Self {
             started,
@@ -78,7 +77,6 @@ impl Status {
     }
 
     /// Registers an event loop, with a first heartbeat at `now`.
-    #[must_use]
     pub fn heartbeat(&self, name: &str, now: ProcessTick) -> Heartbeat {
         let heartbeat = Heartbeat { last: Arc::new(AtomicU64::new(now.0)) };
         self.loops.lock().push((name.to_owned(), heartbeat.clone()));
@@ -86,7 +84,6 @@ impl Status {
     }
 
     /// Returns the event loops without a heartbeat within [`STALLED_AFTER`], with the time since the last one.
-    #[must_use]
     pub fn stalled(&self, now: ProcessTick) -> Vec<(String, Duration)> {
         let age = |heartbeat: &Heartbeat| now.since(ProcessTick(heartbeat.last.load(Ordering::Relaxed)));
         let loops = self.loops.lock();
@@ -108,23 +105,19 @@ impl Status {
     }
 
     /// Returns whether all listeners have been opened.
-    #[must_use]
     pub fn started(&self) -> bool {
         self.listening.load(Ordering::Acquire)
     }
 
-    #[must_use]
     pub fn is_draining(&self) -> bool {
         self.draining.load(Ordering::Acquire)
     }
 
     /// Returns whether new clients are accepted.
-    #[must_use]
     pub fn ready(&self) -> bool {
         self.started() && !self.is_draining()
     }
 
-    #[must_use]
     pub fn uptime(&self, now: ProcessTick) -> Duration {
         now.since(self.started)
     }
@@ -147,7 +140,6 @@ impl Status {
         });
     }
 
-    #[must_use]
     pub fn config(&self) -> Arc<ConfigState> {
         self.config.load_full()
     }
@@ -156,7 +148,6 @@ impl Status {
         *self.mode.lock() = mode;
     }
 
-    #[must_use]
     pub fn mode(&self) -> ModeReport {
         self.mode.lock().clone()
     }
@@ -166,7 +157,6 @@ impl Status {
     }
 
     /// Returns `None` without `cache.stateFile`.
-    #[must_use]
     pub fn state_file(&self) -> Option<StateFileReport> {
         self.state_file.lock().clone()
     }
@@ -180,7 +170,6 @@ impl Status {
     }
 
     /// Returns why the latest audit events for this output were lost, if they were.
-    #[must_use]
     pub fn audit_loss(&self, output: &AuditOutput) -> Option<String> {
         let loss = self.audit_loss.lock();
         loss.as_ref().filter(|(failed, _)| failed == output).map(|(_, reason)| reason.clone())

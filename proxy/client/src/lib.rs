@@ -199,7 +199,6 @@ fn read(answer: &Response<Bytes>) -> Result<Answer, AskError> {
 ///
 /// `Alice Moreau` needs no quotes. But a user who writes `"Dave Lind" "Alice Moreau"` means two names, so a tab keeps
 /// them apart.
-#[must_use]
 pub fn joined_name(arguments: &[String]) -> String {
     let has_quoted = arguments.iter().any(|argument| argument.contains(char::is_whitespace));
     arguments.join(if has_quoted { "\t" } else { " " })
@@ -207,7 +206,6 @@ pub fn joined_name(arguments: &[String]) -> String {
 
 /// Replaces fields of the configuration file, which hold paths, by the fields of a BindProxy, and a command for hosts by
 /// that of the kubectl plugin.
-#[must_use]
 pub fn in_terms_of_spec(text: &str) -> String {
     const FIELDS: [(&str, &str); 5] = [
         ("`bindproxy check --connect`", "`kubectl bindproxy check`"),

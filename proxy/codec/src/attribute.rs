@@ -50,7 +50,6 @@ const COMPUTED_BEGINNINGS: [&[u8]; 11] = [
 ];
 
 /// Returns whether the attribute may hold a password, a hash of one, or a private key.
-#[must_use]
 pub fn may_be_secret(description: &[u8]) -> bool {
     let name = description.split(|&octet| octet == b';').next().unwrap_or(description);
     let ends_with =
@@ -65,7 +64,6 @@ pub fn may_be_secret(description: &[u8]) -> bool {
 }
 
 /// Returns whether the directory may compute the attribute from other entries, as `memberOf` from groups.
-#[must_use]
 pub fn may_be_computed(description: &[u8]) -> bool {
     let begins_with = |start: &[u8]| description.get(..start.len()).is_some_and(|own| own.eq_ignore_ascii_case(start));
     is_unnamed(description) || COMPUTED_BEGINNINGS.into_iter().any(begins_with)

@@ -32,7 +32,6 @@ pub struct Bind {
 
 impl Bind {
     /// Keeps a received bind. `parsed` is what the parser read from `octets`, or `None` if it could not.
-    #[must_use]
     pub fn new(octets: &[u8], message_id: u32, parsed: Option<&BindRequest<'_>>) -> Self {
         let octets = Zeroizing::new(octets.to_vec());
         let Some(parsed) = parsed else {
@@ -56,7 +55,6 @@ impl Bind {
     }
 
     /// Builds a bind of the proxy's own.
-    #[must_use]
     pub fn simple(message_id: u32, name: &str, password: &[u8]) -> Self {
         Self {
             octets: Zeroizing::new(build::simple_bind(message_id, name, password)),
@@ -68,47 +66,39 @@ impl Bind {
         }
     }
 
-    #[must_use]
     pub fn octets(&self) -> &[u8] {
         &self.octets
     }
 
-    #[must_use]
     pub fn message_id(&self) -> u32 {
         self.message_id
     }
 
     /// Returns the LDAP version that the client asks for, or 0 if the request is unreadable.
-    #[must_use]
     pub fn version(&self) -> i32 {
         self.version
     }
 
     /// Returns the name as sent. It is empty if the request is unreadable.
-    #[must_use]
     pub fn name(&self) -> &[u8] {
         &self.name
     }
 
-    #[must_use]
     pub fn method(&self) -> Method {
         self.method
     }
 
     /// Returns whether it is a simple bind, which a single answer completes.
-    #[must_use]
     pub fn is_simple(&self) -> bool {
         matches!(self.method, Method::NoPassword | Method::Password)
     }
 
     /// Returns the password of a simple bind.
-    #[must_use]
     pub fn password(&self) -> Option<&[u8]> {
         let Authentication::Simple(password) = self.parsed()?.authentication else { return None };
         Some(password)
     }
 
-    #[must_use]
     pub fn parsed(&self) -> Option<BindRequest<'_>> {
         let peek = frame::peek_tolerant(&self.octets, self.octets.len()).ok().flatten()?;
         bind_request::parse(&self.octets, &peek).ok()
@@ -116,7 +106,6 @@ impl Bind {
 
     /// Returns the password of an LDAPv3 simple bind with a name, a password and no critical control, and `None` for
     /// any other bind.
-    #[must_use]
     pub fn ordinary_password(&self) -> Option<&[u8]> {
         let BindRequest { version, name, authentication, controls } = self.parsed()?;
         let Authentication::Simple(password @ [_, ..]) = authentication else { return None };
@@ -124,14 +113,12 @@ impl Bind {
     }
 
     /// Returns whether the request has the password policy control, so that the answer needs it too.
-    #[must_use]
     pub fn asks_for_password_policy(&self) -> bool {
         self.asks_for_password_policy
     }
 
     /// Returns the bind with the password policy control added. `None` if it has the control already, has no password,
     /// or is of version 2: LDAPv2 has no controls, and slapd refuses such a bind if it carries one.
-    #[must_use]
     pub fn with_password_policy(&self) -> Option<Self> {
         if !self.lacks_password_policy() {
             return None;
@@ -141,14 +128,12 @@ impl Bind {
     }
 
     /// Returns whether [`Self::with_password_policy`] adds the control.
-    #[must_use]
     pub fn lacks_password_policy(&self) -> bool {
         self.method == Method::Password && self.version == 3 && !self.asks_for_password_policy
     }
 
     /// Returns the bind with this control, in place of those with the same object identifier. `None` if the request is
     /// of version 2, or cannot be read.
-    #[must_use]
     pub fn with_control(&self, oid: &[u8], control: &[u8]) -> Option<Self> {
         if self.version != 3 {
             return None;

@@ -34,7 +34,6 @@ pub struct BindRequest<'a> {
 
 impl BindRequest<'_> {
     /// Returns whether the request has the password policy control, so that the answer needs it too.
-    #[must_use]
     pub fn asks_for_password_policy(&self) -> bool {
         self.controls.find(oid::PASSWORD_POLICY).is_some()
     }

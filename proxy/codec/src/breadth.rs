@@ -11,7 +11,6 @@ const CLASSIFYING: [&[u8]; 4] = [b"objectClass", b"objectCategory", b"memberOf",
 
 /// Returns whether an encoded SearchRequest reads one entry, or asks for those with a certain value. It must be
 /// [well formed](crate::well_formed::is_search), which limits the depth of its filter.
-#[must_use]
 pub fn is_lookup(mut operation: &[u8]) -> bool {
     let Ok(search) = element::take(&mut operation) else { return false };
     let mut fields = element::each(search.body);
@@ -19,7 +18,6 @@ pub fn is_lookup(mut operation: &[u8]) -> bool {
 }
 
 /// Returns whether an encoded SearchRequest reads the rootDSE and nothing else.
-#[must_use]
 pub fn is_root_dse(mut operation: &[u8]) -> bool {
     let Ok(search) = element::take(&mut operation) else { return false };
     let mut fields = element::each(search.body);

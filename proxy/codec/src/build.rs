@@ -8,19 +8,16 @@ use crate::search::Search;
 use crate::{code, edit, element, oid, op};
 
 /// Builds a simple bind, for health checks and tests.
-#[must_use]
 pub fn simple_bind(message_id: u32, name: &str, password: &[u8]) -> Vec<u8> {
     let authentication = AuthenticationChoice::Simple(password.to_vec().into());
     encode(message_id, ProtocolOp::BindRequest(BindRequest::new(3, name.into(), authentication)))
 }
 
-#[must_use]
 pub fn unbind(message_id: u32) -> Vec<u8> {
     edit::assemble(message_id, &[op::UNBIND_REQUEST, 0], std::iter::empty())
 }
 
 /// Builds an abandon of the operation with message ID `target`.
-#[must_use]
 pub fn abandon(message_id: u32, target: u32) -> Vec<u8> {
     // The target is encoded like a message ID. So write a message header for it, and take what follows the SEQUENCE's
     // tag and length and the INTEGER's tag.
@@ -29,13 +26,11 @@ pub fn abandon(message_id: u32, target: u32) -> Vec<u8> {
     edit::assemble(message_id, &[&[op::ABANDON_REQUEST], &start[3..]].concat(), std::iter::empty())
 }
 
-#[must_use]
 pub fn bind_response(message_id: u32, result: u32, diagnostic: &str) -> Vec<u8> {
     let response = BindResponse::new(known_code(result), "".into(), diagnostic.into(), None, None);
     encode(message_id, ProtocolOp::BindResponse(response))
 }
 
-#[must_use]
 pub fn extended_response(message_id: u32, result: u32, diagnostic: &str, name: Option<&[u8]>) -> Vec<u8> {
     let response = ExtendedResponse {
         result_code: known_code(result),
@@ -49,7 +44,6 @@ pub fn extended_response(message_id: u32, result: u32, diagnostic: &str, name: O
 }
 
 /// Builds a cancel (RFC 3909) of the operation with message ID `target`.
-#[must_use]
 pub fn cancel(message_id: u32, target: u32) -> Vec<u8> {
     // The value is a sequence of one message ID, like the start of a message.
     let mut value = Vec::new();
@@ -57,7 +51,6 @@ pub fn cancel(message_id: u32, target: u32) -> Vec<u8> {
     extended_request(message_id, oid::CANCEL, Some(&value))
 }
 
-#[must_use]
 pub fn extended_request(message_id: u32, name: &[u8], value: Option<&[u8]>) -> Vec<u8> {
     let mut body = Vec::new();
     for (tag, octets) in [(0x80, Some(name)), (0x81, value)] {
@@ -73,14 +66,12 @@ pub fn extended_request(message_id: u32, name: &[u8], value: Option<&[u8]>) -> V
 }
 
 /// Builds a Notice of Disconnection (RFC 4511 section 4.4.1): message ID 0; the sender then closes the connection.
-#[must_use]
 pub fn notice_of_disconnection(result: u32, diagnostic: &str) -> Vec<u8> {
     extended_response(0, result, diagnostic, Some(oid::NOTICE_OF_DISCONNECTION))
 }
 
 /// Builds the final response to a request with operation tag `request` that failed in the proxy or the directory.
 /// Returns `None` for requests without a response (unbind, abandon).
-#[must_use]
 pub fn fault_response(message_id: u32, request: u8, result: u32, diagnostic: &str) -> Option<Vec<u8>> {
     let response = match request {
         op::BIND_REQUEST => return Some(bind_response(message_id, result, diagnostic)),
@@ -98,7 +89,6 @@ pub fn fault_response(message_id: u32, request: u8, result: u32, diagnostic: &st
 }
 
 /// Builds a search of the entry `base` itself for `attributes`, with the filter `(objectClass=*)`.
-#[must_use]
 pub fn base_search(message_id: u32, base: &str, attributes: &[&str], time_limit_seconds: u32) -> Vec<u8> {
     let search = rasn_ldap::SearchRequest::new(
         base.into(),
@@ -114,7 +104,6 @@ pub fn base_search(message_id: u32, base: &str, attributes: &[&str], time_limit_
 }
 
 /// Builds a search.
-#[must_use]
 pub fn search(message_id: u32, search: Search, time_limit_seconds: u32) -> Vec<u8> {
     encode(message_id, search.operation(time_limit_seconds))
 }

@@ -39,19 +39,16 @@ impl<'a> Controls<'a> {
     }
 
     /// Returns the first control with this object identifier.
-    #[must_use]
     pub fn find(&self, oid: &[u8]) -> Option<Control<'a>> {
         self.iter().find(|control| control.oid == oid)
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.body.is_empty()
     }
 }
 
 /// Builds a control that is not critical.
-#[must_use]
 pub fn encoded(oid: &[u8], value: Option<&[u8]>) -> Vec<u8> {
     let mut body = Vec::new();
     for octets in [Some(oid), value].into_iter().flatten() {
@@ -67,7 +64,6 @@ pub fn encoded(oid: &[u8], value: Option<&[u8]>) -> Vec<u8> {
 /// Builds the session tracking control for a client with this IP address. `name` tells more about where it comes from.
 ///
 /// 389 DS logs only the last field, so the address stands there too, in the format for user names.
-#[must_use]
 pub fn session_tracking(address: &str, name: &str) -> Vec<u8> {
     const USER_NAME: &str = "1.3.6.1.4.1.21008.108.63.1.3";
     let mut fields = Vec::new();

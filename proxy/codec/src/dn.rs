@@ -9,25 +9,21 @@ pub struct Dn(FoldedName);
 
 impl Dn {
     /// Returns `None` for the empty name, and for forms such as `user@domain` and `<GUID=...>`.
-    #[must_use]
     pub fn parse(name: impl AsRef<[u8]>) -> Option<Self> {
         FoldedName::of_dn(name.as_ref()).map(Self)
     }
 
-    #[must_use]
     pub fn folded(&self) -> &FoldedName {
         &self.0
     }
 
     /// Returns true if this is certainly `base` or an entry below it.
-    #[must_use]
     pub fn is_within(&self, base: &Self) -> bool {
         // A comma inside a value is folded to `\2c`.
         self.0.as_bytes().strip_suffix(base.0.as_bytes()).is_some_and(|rest| matches!(rest, [] | [.., b',']))
     }
 
     /// Returns true if certainly neither entry is the other one or below it.
-    #[must_use]
     pub fn is_apart_from(&self, other: &Self) -> bool {
         self.parts().zip(other.parts()).any(|(one, other)| match (essence(one), essence(other)) {
             (Some(one), Some(other)) => one.ne(other),

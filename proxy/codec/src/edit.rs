@@ -76,7 +76,6 @@ pub fn strip_password_policy_response(frame: &[u8], peek: &Peek) -> Result<Vec<u
 }
 
 /// Returns true if the message has this control, and false if its controls cannot be read.
-#[must_use]
 pub fn has_control(frame: &[u8], peek: &Peek, oid: &[u8]) -> bool {
     split(frame, peek).is_ok_and(|(_, controls)| controls.find(oid).is_some())
 }

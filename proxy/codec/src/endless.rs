@@ -13,7 +13,6 @@ const PERSISTENT_SEARCH: &[u8] = b"2.16.840.1.113730.3.4.3";
 const NOTIFICATION: &[u8] = b"1.2.840.113556.1.4.528";
 
 /// Returns whether the request asks for all future changes.
-#[must_use]
 pub fn is_endless(frame: &[u8], peek: &Peek) -> bool {
     peek.op == op::SEARCH_REQUEST && edit::split(frame, peek).is_ok_and(|(_, controls)| controls.iter().any(persists))
 }

@@ -25,13 +25,11 @@ pub fn parse_request<'a>(frame: &'a [u8], peek: &Peek) -> Result<ExtendedRequest
 }
 
 /// Returns the responseName of the extended response in `frame`.
-#[must_use]
 pub fn response_name<'a>(frame: &'a [u8], peek: &Peek) -> Option<&'a [u8]> {
     response_component(frame, peek, RESPONSE_NAME)
 }
 
 /// Returns the responseValue of the extended response in `frame`.
-#[must_use]
 pub fn response_value<'a>(frame: &'a [u8], peek: &Peek) -> Option<&'a [u8]> {
     response_component(frame, peek, RESPONSE_VALUE)
 }
@@ -51,7 +49,6 @@ fn response_component<'a>(frame: &'a [u8], peek: &Peek, tag: u8) -> Option<&'a [
 /// Returns the user named in a Password Modify request (userIdentity, RFC 3062 section 2).
 ///
 /// `None` means that the request changes the password of the bound user, or that the value cannot be read.
-#[must_use]
 pub fn password_modify_user(value: Option<&[u8]>) -> Option<&[u8]> {
     let mut input = value?;
     let mut body = element::expect(&mut input, element::SEQUENCE).ok()?.body;
@@ -61,7 +58,6 @@ pub fn password_modify_user(value: Option<&[u8]>) -> Option<&[u8]> {
 }
 
 /// Returns the new password of a Password Modify request, or `None` if the directory is to choose one.
-#[must_use]
 pub fn password_modify_new(value: Option<&[u8]>) -> Option<&[u8]> {
     let body = element::expect(&mut value?, element::SEQUENCE).ok()?.body;
     element::each(body).find(|part| part.tag == 0x82).map(|part| part.body)

@@ -26,40 +26,33 @@ impl std::ops::Not for Filter {
 }
 
 impl Filter {
-    #[must_use]
     pub fn present(attribute: &str) -> Self {
         Self(rasn_ldap::Filter::Present(attribute.into()))
     }
 
-    #[must_use]
     pub fn equals(attribute: &str, value: &str) -> Self {
         Self(rasn_ldap::Filter::EqualityMatch(assertion(attribute, value.as_bytes().to_vec())))
     }
 
-    #[must_use]
     pub fn at_least(attribute: &str, value: &str) -> Self {
         Self(rasn_ldap::Filter::GreaterOrEqual(assertion(attribute, value.as_bytes().to_vec())))
     }
 
     /// Matches values that contain `part`.
-    #[must_use]
     pub fn contains(attribute: &str, part: &str) -> Self {
         let part = SubstringChoice::Any(part.as_bytes().to_vec().into());
         Self(rasn_ldap::Filter::Substrings(SubstringFilter::new(attribute.into(), vec![part])))
     }
 
-    #[must_use]
     pub fn any(filters: impl IntoIterator<Item = Self>) -> Self {
         Self(rasn_ldap::Filter::Or(filters.into_iter().map(|Self(filter)| filter).collect::<Vec<_>>().into()))
     }
 
-    #[must_use]
     pub fn all(filters: impl IntoIterator<Item = Self>) -> Self {
         Self(rasn_ldap::Filter::And(filters.into_iter().map(|Self(filter)| filter).collect::<Vec<_>>().into()))
     }
 
     /// Returns the values that attributes must equal, outside of negations.
-    #[must_use]
     pub fn values(&self) -> Vec<&[u8]> {
         let (mut values, mut open) = (Vec::new(), vec![&self.0]);
         while let Some(filter) = open.pop() {

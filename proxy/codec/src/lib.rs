@@ -60,7 +60,6 @@ pub mod op {
     pub const INTERMEDIATE_RESPONSE: u8 = 0x79;
 
     /// Returns the tag of the final response to a request, or `None` if there is none (unbind, abandon).
-    #[must_use]
     pub fn response_to(request: u8) -> Option<u8> {
         Some(match request {
             BIND_REQUEST => BIND_RESPONSE,
@@ -76,7 +75,6 @@ pub mod op {
     }
 
     /// Returns whether more responses to the same request follow this one.
-    #[must_use]
     pub fn is_intermediate(response: u8) -> bool {
         matches!(response, SEARCH_RESULT_ENTRY | SEARCH_RESULT_REFERENCE | INTERMEDIATE_RESPONSE)
     }

@@ -37,7 +37,6 @@ pub fn password_change<'a>(frame: &'a [u8], peek: &Peek) -> Result<Option<&'a [u
 }
 
 /// Returns the password that a ModifyRequest writes, as a bind would send it. `None` if the request has only a hash.
-#[must_use]
 pub fn new_password(frame: &[u8], peek: &Peek) -> Option<Vec<u8>> {
     const DELETE: &[u8] = &[1];
     let body = element::expect(&mut frame.get(peek.op_offset..peek.total)?, crate::op::MODIFY_REQUEST).ok()?.body;

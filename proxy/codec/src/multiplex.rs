@@ -112,19 +112,16 @@ impl<Client> Request<Client> {
 
 impl<Client: Clone + PartialEq> Multiplexer<Client> {
     /// Creates one whose message IDs follow `last_id`, for a connection that has carried requests before.
-    #[must_use]
     pub fn after(last_id: u32) -> Self {
         Self { last_id, ..Self::default() }
     }
 
     /// Returns the message ID of the last request on the connection.
-    #[must_use]
     pub fn last_id(&self) -> u32 {
         self.last_id
     }
 
     /// Returns the number of requests that the directory may be working on.
-    #[must_use]
     pub fn outstanding(&self) -> usize {
         self.requests.len()
     }
@@ -135,12 +132,10 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
         self.requests.iter().filter_map(|(_, request)| request.client()).chain(passing)
     }
 
-    #[must_use]
     pub fn has_clients(&self) -> bool {
         self.clients().next().is_some()
     }
 
-    #[must_use]
     pub fn is_abandoning(&self) -> bool {
         self.requests
             .iter()
@@ -148,13 +143,11 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
     }
 
     /// Returns whether a request was abandoned and never answered. The directory may still do so.
-    #[must_use]
     pub fn expects_strays(&self) -> bool {
         self.expects_strays
     }
 
     /// Returns whether the directory has answered every request.
-    #[must_use]
     pub fn is_clean(&self) -> bool {
         self.requests.is_empty() && self.passing.is_none() && !self.expects_strays
     }

@@ -22,7 +22,6 @@ pub struct FoldedName {
 const INLINE: usize = 256;
 
 impl FoldedName {
-    #[must_use]
     pub fn new(name: &[u8]) -> Self {
         let mut folded = Self { inline: [0; INLINE], len: 0, spilled: Vec::new() };
         if fold_dn(name, &mut folded).is_none() {
@@ -40,7 +39,6 @@ impl FoldedName {
         fold_dn(name, &mut folded).map(|()| folded)
     }
 
-    #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         if self.spilled.is_empty() { &self.inline[..self.len] } else { &self.spilled }
     }

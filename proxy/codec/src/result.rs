@@ -36,7 +36,6 @@ pub fn parse<'a>(frame: &'a [u8], peek: &Peek) -> Result<LdapResult<'a>, Element
 
 /// Returns the result code from the start of a response, or `None` if too few bytes are available.
 #[inline]
-#[must_use]
 pub fn code_of(message: &[u8], peek: &Peek) -> Option<u32> {
     let operation = message.get(peek.op_offset + 1..)?;
     let length = element::read_length(operation).ok()??;

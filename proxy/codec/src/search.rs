@@ -27,7 +27,6 @@ pub enum Scope {
 
 impl Search {
     /// Returns the search of the entry `base` itself.
-    #[must_use]
     pub fn of_entry(base: impl Into<String>, attributes: &[&str]) -> Self {
         Self {
             base: base.into(),
@@ -57,7 +56,6 @@ impl Search {
 }
 
 /// Returns the attributes of a [`Search`].
-#[must_use]
 pub fn names(attributes: &[&str]) -> Vec<String> {
     attributes.iter().map(|&attribute| attribute.to_owned()).collect()
 }
@@ -71,7 +69,6 @@ pub struct Entry {
 
 impl Entry {
     /// Decodes a message, or returns `None` if it contains no entry.
-    #[must_use]
     pub fn parse(message: &[u8]) -> Option<Self> {
         element::check_depth(message, MAX_DEPTH).ok()?;
         let ProtocolOp::SearchResEntry(entry) = rasn::ber::decode::<LdapMessage>(message).ok()?.protocol_op else {
@@ -83,19 +80,16 @@ impl Entry {
         Some(Self { dn: entry.object_name.0, attributes: attributes.collect() })
     }
 
-    #[must_use]
     pub fn values(&self, name: &str) -> &[Vec<u8>] {
         let found = self.attributes.iter().find(|(attribute, _)| attribute.eq_ignore_ascii_case(name));
         found.map_or(&[], |(_, values)| values)
     }
 
     /// Returns the first value of an attribute, if it is UTF-8.
-    #[must_use]
     pub fn text(&self, name: &str) -> Option<&str> {
         std::str::from_utf8(self.values(name).first()?).ok()
     }
 
-    #[must_use]
     pub fn has_value(&self, name: &str, value: impl AsRef<[u8]>) -> bool {
         self.values(name).iter().any(|present| present.eq_ignore_ascii_case(value.as_ref()))
     }

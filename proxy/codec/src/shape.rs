@@ -24,19 +24,16 @@ impl Shape {
         Ok(Self(rasn::ber::encode(&Filter::parse_pattern(text)?.into_inner()).unwrap_or_default()))
     }
 
-    #[must_use]
     pub fn matches(&self, filter: Element<'_>) -> bool {
         self.pattern().is_some_and(|pattern| matches(pattern, filter))
     }
 
     /// Returns true if every filter of the other shape has this shape too.
-    #[must_use]
     pub fn includes(&self, other: &Self) -> bool {
         other.pattern().is_some_and(|other| self.matches(other))
     }
 
     /// See [`may_test`].
-    #[must_use]
     pub fn may_test(&self, is_wanted: fn(&[u8]) -> bool) -> bool {
         self.pattern().is_some_and(|pattern| may_test(pattern, is_wanted))
     }
@@ -67,7 +64,6 @@ fn matches(pattern: Element<'_>, filter: Element<'_>) -> bool {
 
 /// Returns true if the filter tests an attribute whose description satisfies `is_wanted`, or is too deep to tell. A test of
 /// all attributes has the empty description.
-#[must_use]
 pub fn may_test(filter: Element<'_>, is_wanted: fn(&[u8]) -> bool) -> bool {
     fn at_depth(filter: Element<'_>, is_wanted: fn(&[u8]) -> bool, depth: usize) -> bool {
         match filter.tag {

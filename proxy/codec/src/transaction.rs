@@ -12,14 +12,12 @@ pub struct End<'a> {
 }
 
 /// Returns the identifier of the transaction that a write belongs to. That of OpenLDAP is empty.
-#[must_use]
 pub fn identifier<'a>(frame: &'a [u8], peek: &Peek) -> Option<&'a [u8]> {
     let (_, controls) = edit::split(frame, peek).ok()?;
     Some(controls.find(oid::TRANSACTION_SPECIFICATION)?.value.unwrap_or_default())
 }
 
 /// Reads the value of an End Transaction request.
-#[must_use]
 pub fn end(value: Option<&[u8]>) -> Option<End<'_>> {
     let mut body = element::expect(&mut value?, element::SEQUENCE).ok()?.body;
     let commit = match body.first() {

@@ -11,7 +11,6 @@ const MAX_FILTER_DEPTH: usize = 16;
 const NUMBER: std::ops::RangeInclusive<usize> = 1..=4;
 
 /// Returns whether an encoded operation is a well-formed SearchRequest. A few unusual but legal ones do not count.
-#[must_use]
 pub fn is_search(operation: &[u8]) -> bool {
     search(operation).is_some()
 }

@@ -26,14 +26,12 @@ pub enum CidrError {
 
 impl Cidr {
     /// Returns the number of fixed bits.
-    #[must_use]
     pub fn prefix(&self) -> u8 {
         self.0.prefix_len()
     }
 
     /// Returns whether `address` belongs to the network. An IPv4 client of a dual-stack socket (`::ffff:10.0.0.1`)
     /// counts as its IPv4 address.
-    #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
         self.0.contains(&address.to_canonical())
     }

@@ -65,14 +65,12 @@ pub enum Coordination {
 }
 
 /// Returns the URI that the certificates of `cluster` carry.
-#[must_use]
 pub fn peer_uri(cluster: &str) -> String {
     format!("bindproxy://{cluster}")
 }
 
 impl Cluster {
     /// Returns `nodeName`, or the host name if it is not set.
-    #[must_use]
     pub fn effective_node_name(&self) -> String {
         match &self.node_name {
             Some(name) => name.clone(),
@@ -81,7 +79,6 @@ impl Cluster {
     }
 
     /// Returns the way to find the other members, with every port. `None` only for a block that the rules reject.
-    #[must_use]
     pub fn peers(&self) -> Option<Peers> {
         let Discovery { dns, srv, addresses } = &self.discovery;
         match (dns, srv, addresses) {

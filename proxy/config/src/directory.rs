@@ -35,7 +35,6 @@ pub struct Directory {
 
 impl Directory {
     /// Returns `baseDNs` without the items that are not DNs. `check` warns about those.
-    #[must_use]
     pub fn bases(&self) -> Vec<String> {
         self.base_dns.iter().filter(|base| super::rules::is_base(base)).cloned().collect()
     }
@@ -125,7 +124,6 @@ impl Default for SoftLockout {
 
 impl SoftLockout {
     /// Returns `extraGuesses`, or `None` if guessing is not limited.
-    #[must_use]
     pub fn guess_limit(&self) -> Option<u32> {
         u32::try_from(self.extra_guesses).ok()
     }

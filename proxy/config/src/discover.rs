@@ -17,7 +17,6 @@ pub struct Discover {
 
 impl Discover {
     /// Returns `srv` or `addresses`.
-    #[must_use]
     pub fn name(&self) -> &str {
         self.srv.as_deref().or(self.addresses.as_deref()).unwrap_or_default()
     }
@@ -26,7 +25,6 @@ impl Discover {
     ///
     /// The domain follows the last label with an underscore, because Active Directory lists `dc1.corp.example` under
     /// `_ldap._tcp.dc._msdcs.corp.example`.
-    #[must_use]
     pub fn domain(&self) -> Option<String> {
         let name = self.srv.as_deref()?.trim_end_matches('.').to_ascii_lowercase();
         let (service, rest) = name.split_once('.')?;

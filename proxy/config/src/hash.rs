@@ -35,13 +35,11 @@ const LACKING_IN_RELEASES: [&[&str]; 2] = [
 
 impl ConfigHash {
     /// Hashes `config`, whose paths must still be as written in the file.
-    #[must_use]
     pub fn of(config: &Config) -> Self {
         Self::of_fields(&fields(with_current_defaults(config)))
     }
 
     /// Returns the other hashes that proxies of earlier releases report when they run the [`brief`] form of `config`.
-    #[must_use]
     pub fn in_earlier_releases(config: &Config) -> Vec<Self> {
         let written = brief(config).unwrap_or_default();
         // A release rejects a file with a field that it does not know, so it gets no hash here. Otherwise a pod that
@@ -58,7 +56,6 @@ impl ConfigHash {
         Self(hash.as_bytes().iter().take(SHOWN_BYTES).map(|byte| format!("{byte:02x}")).collect())
     }
 
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -26,13 +26,11 @@ pub struct Layers(pub(crate) Vec<Layer>);
 
 impl Layers {
     /// Returns the files as the user wrote them.
-    #[must_use]
     pub fn files(&self) -> Vec<PathBuf> {
         self.0.iter().filter_map(|layer| layer.file.clone()).collect()
     }
 
     /// Returns true if no file has a field.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.merged() == Node::Map(Vec::new())
     }
@@ -49,7 +47,6 @@ impl Layers {
     }
 
     /// Returns the file that set the field `path`, or `None` for a default.
-    #[must_use]
     pub fn file_of(&self, path: &str) -> Option<&Path> {
         let Origin { layers, is_set } = self.origin(path);
         layers.last().filter(|_| is_set)?.file.as_deref()
@@ -117,7 +114,6 @@ struct Origin<'a> {
 }
 
 /// Returns the files as a list for a message.
-#[must_use]
 pub fn names(files: impl IntoIterator<Item: AsRef<Path>>) -> String {
     files.into_iter().map(|file| file.as_ref().display().to_string()).collect::<Vec<_>>().join(", ")
 }

@@ -168,7 +168,6 @@ const YEAR: u32 = 366 * DAY;
 pub struct Seconds(pub u32);
 
 impl Seconds {
-    #[must_use]
     pub fn duration(self) -> Duration {
         Duration::from_secs(u64::from(self.0))
     }
@@ -238,7 +237,6 @@ impl Limits {
     pub const DEFAULT_MESSAGE_BYTES: u32 = 16 << 20;
 
     /// Returns `maxMessageBytes` or its default.
-    #[must_use]
     pub fn message_bytes(&self) -> u32 {
         self.max_message_bytes.unwrap_or(Self::DEFAULT_MESSAGE_BYTES)
     }

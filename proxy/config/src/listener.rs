@@ -56,7 +56,6 @@ pub enum WhenDown {
 
 impl Listener {
     /// Returns the effect of the cache on this listener's clients, or `None` for a relay.
-    #[must_use]
     pub fn mode(&self, cache: &Cache) -> Option<CacheMode> {
         self.relay.is_none().then(|| self.cache_mode.unwrap_or(cache.mode))
     }

@@ -20,7 +20,6 @@ upstreams: [{name: dc1, host: dc1.corp.example, tls: {mode: LDAPS}}]
 ";
 
 /// Returns the reference as Markdown, with a section for each mapping of the file.
-#[must_use]
 pub fn reference_text() -> String {
     let mut page = HEAD.to_owned();
     section(&mut page, "", shape::schema());

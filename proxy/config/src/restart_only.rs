@@ -30,7 +30,6 @@ struct Membership<'a> {
 }
 
 impl<'a> RestartOnly<'a> {
-    #[must_use]
     pub fn of(config: &'a Config) -> Self {
         let Config {
             listeners,
@@ -64,7 +63,6 @@ impl<'a> RestartOnly<'a> {
     }
 
     /// Returns the first setting that differs from `other`, for a message.
-    #[must_use]
     pub fn difference(&self, other: &Self) -> Option<&'static str> {
         if self.listeners != other.listeners {
             return Some("listeners");

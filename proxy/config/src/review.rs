@@ -138,7 +138,6 @@ impl<'a> Read<'a> {
 
 /// Returns the files to watch while `files` are the configuration: they themselves and, as far as they can be parsed,
 /// the files that they name. If a reload failed because a file was missing, it is tried again when the file appears.
-#[must_use]
 pub fn watched_files(files: &[PathBuf]) -> Vec<PathBuf> {
     let mut watched: Vec<_> = files.iter().map(|file| read::absolute(file)).collect();
     let (layers, _) = read::readable(files);
@@ -149,7 +148,6 @@ pub fn watched_files(files: &[PathBuf]) -> Vec<PathBuf> {
 }
 
 /// Returns the JSON schema of the file, for editors.
-#[must_use]
 pub fn schema_text() -> String {
     // Printing a value that is already JSON cannot fail.
     let mut text = serde_json::to_string_pretty(shape::schema()).unwrap_or_default();

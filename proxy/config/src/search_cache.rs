@@ -85,7 +85,6 @@ impl SearchRule {
     /// The default of `ttlSeconds`.
     pub const TTL: Seconds = Seconds(60);
 
-    #[must_use]
     pub fn effective_negative_ttl(&self) -> Seconds {
         self.negative_ttl_seconds.unwrap_or(Seconds(10).min(self.ttl_seconds))
     }

@@ -39,13 +39,11 @@ impl HashKey {
     }
 
     /// Returns the bytes, only to hash with them or to derive keys.
-    #[must_use]
     pub fn expose(&self) -> &[u8; 32] {
         &self.0
     }
 
     /// Returns whether both keys are the same, in constant time.
-    #[must_use]
     pub fn equals(&self, other: &Self) -> bool {
         blake3::Hash::from_bytes(*self.0) == blake3::Hash::from_bytes(*other.0)
     }
@@ -115,7 +113,6 @@ impl DirectoryPassword {
     }
 
     /// Returns the bytes, for the bind only.
-    #[must_use]
     pub fn expose(&self) -> &[u8] {
         &self.0
     }
@@ -202,7 +199,6 @@ impl AdminToken {
     }
 
     /// Returns whether `presented` is the token, in constant time.
-    #[must_use]
     pub fn matches(&self, presented: &[u8]) -> bool {
         // `blake3::Hash` compares in constant time.
         blake3::hash(presented) == self.0

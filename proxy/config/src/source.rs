@@ -26,7 +26,6 @@ pub struct Source {
 impl Source {
     /// Returns the source with the longest prefix that contains `address`. Members of earlier releases report an IPv6
     /// address as its /64.
-    #[must_use]
     pub fn of_address<'s>(sources: &'s [Self], address: &str) -> Option<&'s Self> {
         let address: IpAddr = address.split('/').next()?.parse().ok()?;
         let matching = sources.iter().filter_map(|source| {

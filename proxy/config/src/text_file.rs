@@ -31,14 +31,12 @@ pub fn decode(contents: &[u8]) -> Result<Zeroizing<String>, NotText> {
 
 /// Returns the ASCII characters of a file, for formats that need no others. Unlike [`decode`], it also reads files
 /// that were joined from parts in different encodings.
-#[must_use]
 pub fn ascii(contents: &[u8]) -> Zeroizing<String> {
     Zeroizing::new(contents.iter().filter(|byte| matches!(byte, 1..=0x7F)).copied().map(char::from).collect())
 }
 
 /// Returns the value in a file that holds only one: the text without its line end, and without blank lines around it.
 /// Spaces in the value's own line are kept.
-#[must_use]
 pub fn value(text: &[u8]) -> &[u8] {
     let is_line_end = |byte: &u8| matches!(byte, b'\n' | b'\r');
     let is_visible = |byte: &u8| !byte.is_ascii_whitespace();

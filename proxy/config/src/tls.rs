@@ -17,7 +17,6 @@ pub enum TlsVersion {
 }
 
 impl TlsVersion {
-    #[must_use]
     pub fn is_default(&self) -> bool {
         *self == Self::default()
     }
@@ -34,7 +33,6 @@ pub enum KeyExchange {
 }
 
 impl KeyExchange {
-    #[must_use]
     pub fn is_default(&self) -> bool {
         *self == Self::default()
     }

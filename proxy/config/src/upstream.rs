@@ -49,7 +49,6 @@ pub struct Upstream {
 
 impl Upstream {
     /// Returns `port`, or the default for the TLS mode.
-    #[must_use]
     pub fn effective_port(&self) -> u16 {
         self.port.unwrap_or(match self.tls.mode {
             UpstreamTlsMode::LDAPS => 636,
@@ -58,7 +57,6 @@ impl Upstream {
     }
 
     /// Returns whether the server learns the proxy's own identity from the connection itself.
-    #[must_use]
     pub fn has_own_identity(&self) -> bool {
         self.socket.is_some() || self.tls.certificate_file.is_some()
     }
@@ -184,13 +182,11 @@ impl Default for UpstreamPolicy {
 
 impl UpstreamPolicy {
     /// Returns how many connections to one upstream clients may keep for longer than a bind takes.
-    #[must_use]
     pub fn connections_to_keep(&self) -> u32 {
         self.max_connections.saturating_sub(self.reserved())
     }
 
     /// Returns `sharing.aboveConnections` or its default.
-    #[must_use]
     pub fn sharing_threshold(&self) -> u32 {
         let four_fifths = self.max_connections - self.max_connections.div_ceil(5);
         self.sharing.above_connections.unwrap_or_else(|| four_fifths.saturating_sub(self.reserved()))
@@ -246,7 +242,6 @@ impl Sharing {
     ///
     /// Only the password policy control shows that a user must change their password. Without it, such a user cannot be
     /// told from the others, so by default only anonymous clients share connections.
-    #[must_use]
     pub fn effective_mode(&self, control: RequestPasswordPolicy) -> SharingMode {
         self.mode.unwrap_or(match control {
             RequestPasswordPolicy::Auto | RequestPasswordPolicy::Always => SharingMode::WhenNeeded,
@@ -254,7 +249,6 @@ impl Sharing {
         })
     }
 
-    #[must_use]
     pub fn is_default(&self) -> bool {
         *self == Self::default()
     }
@@ -286,7 +280,6 @@ pub enum TellClientAddress {
 }
 
 impl TellClientAddress {
-    #[must_use]
     pub fn is_never(&self) -> bool {
         *self == Self::Never
     }

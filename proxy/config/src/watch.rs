@@ -15,7 +15,6 @@ pub struct Fingerprint(blake3::Hash);
 impl Fingerprint {
     /// Reads the files. A missing or unreadable file has a fingerprint too, so that its appearance or disappearance is
     /// a change.
-    #[must_use]
     pub fn of(files: &[PathBuf]) -> Self {
         let mut hasher = blake3::Hasher::new();
         for file in files {

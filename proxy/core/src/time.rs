@@ -13,19 +13,16 @@ macro_rules! tick {
 
         impl $name {
             /// Returns the tick `duration` later. Saturates instead of wrapping.
-            #[must_use]
             pub fn after(self, duration: Duration) -> Self {
                 Self(self.0.saturating_add(millis(duration)))
             }
 
             /// Returns the time since `earlier`, or zero if it is in the future.
-            #[must_use]
             pub fn since(self, earlier: Self) -> Duration {
                 Duration::from_millis(self.0.saturating_sub(earlier.0))
             }
 
             /// Returns the time until `later`, or zero if it has passed.
-            #[must_use]
             pub fn until(self, later: Self) -> Duration {
                 later.since(self)
             }
@@ -47,7 +44,6 @@ tick! {
 
 impl Tick {
     /// Returns the first tick that sorts after this one.
-    #[must_use]
     pub fn next(self) -> Self {
         Self(self.0.saturating_add(1))
     }

@@ -93,7 +93,6 @@ pub enum NextStep {
 impl Directory {
     /// Creates a directory. With `results_from_passwords`, a simple bind with the password `rc52` gets result code 52,
     /// for any name.
-    #[must_use]
     pub fn new(entries: Vec<Entry>, policy: Policy, flavour: Flavour, results_from_passwords: bool) -> Self {
         let keys: Vec<String> = entries.iter().map(Entry::key).collect();
         let mut names: HashMap<String, usize> = HashMap::new();
@@ -106,7 +105,6 @@ impl Directory {
         Self { entries, accounts, keys, names, policy, flavour, results_from_passwords, log, hasher }
     }
 
-    #[must_use]
     pub fn log(&self) -> &Log {
         &self.log
     }
@@ -126,7 +124,6 @@ impl Directory {
     }
 
     /// Returns the number of failed binds that count towards a lock (pwdFailureTime).
-    #[must_use]
     pub fn counted(&self, name: &str) -> usize {
         self.find(name).map_or(0, |index| self.accounts[index].failures().len())
     }

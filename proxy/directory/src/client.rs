@@ -41,20 +41,17 @@ pub struct Received {
 
 impl Received {
     /// Returns the result code and the diagnostic message, if the message has them.
-    #[must_use]
     pub fn result(&self) -> Option<(u32, String)> {
         let result = result::parse(&self.frame, &self.peek).ok()?;
         Some((result.code, String::from_utf8_lossy(result.diagnostic).into_owned()))
     }
 
     /// Returns the controls of a message that has a result, and none for other messages.
-    #[must_use]
     pub fn controls(&self) -> Controls<'_> {
         result::parse(&self.frame, &self.peek).map(|result| result.controls).unwrap_or_default()
     }
 
     /// Returns the encoded operation, tag included.
-    #[must_use]
     pub fn operation(&self) -> &[u8] {
         &self.frame[self.peek.op_offset..]
     }

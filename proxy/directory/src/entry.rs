@@ -41,7 +41,6 @@ impl fmt::Debug for Entry {
 
 impl Entry {
     /// Creates an entry without a password, which cannot bind.
-    #[must_use]
     pub fn new(dn: &str, attributes: &[(&str, &str)]) -> Self {
         let mut entry = Self {
             dn: dn.to_owned(),
@@ -59,7 +58,6 @@ impl Entry {
     }
 
     /// Creates a person under `ou=people,dc=example,dc=org`.
-    #[must_use]
     pub fn person(uid: &str, common_name: &str, password: &str) -> Self {
         let surname = common_name.rsplit(' ').next().unwrap_or(common_name);
         Self::new(
@@ -90,13 +88,11 @@ impl Entry {
     }
 
     /// Returns the folded name, by which entries are compared.
-    #[must_use]
     pub fn key(&self) -> String {
         fold_name(&self.dn)
     }
 
     /// Returns the values of an attribute. The case of its name is ignored.
-    #[must_use]
     pub fn values(&self, attribute: &str) -> Option<&[Vec<u8>]> {
         let found = self.attributes.iter().find(|(name, _)| name.eq_ignore_ascii_case(attribute));
         found.map(|(_, values)| values.as_slice())
@@ -116,7 +112,6 @@ pub const BASE: &str = "dc=example,dc=org";
 /// Returns a small organisation: alice, bob, carol, a mail service account and an administrator.
 ///
 /// Each password is the `uid` or `cn` followed by `pw`, and `admin` for the administrator.
-#[must_use]
 pub fn default_entries() -> Vec<Entry> {
     let mut administrator = Entry::new(
         &format!("cn=admin,{BASE}"),
@@ -156,14 +151,12 @@ pub fn default_entries() -> Vec<Entry> {
 }
 
 /// Folds a name so that different spellings compare equal. Names that are not a DN are only converted to lower case.
-#[must_use]
 pub fn fold_name(name: &str) -> String {
     fold_dn(name).unwrap_or_else(|| name.trim().to_ascii_lowercase())
 }
 
 /// Folds a DN (RFC 4514): ignores case, spaces around `=` and `,`, and the form of escapes. Returns `None` if `dn` is
 /// not a DN.
-#[must_use]
 pub fn fold_dn(dn: &str) -> Option<String> {
     if dn.trim().is_empty() {
         return Some(String::new());

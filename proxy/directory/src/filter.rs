@@ -9,7 +9,6 @@ pub(crate) trait Values {
 }
 
 /// Evaluates `filter` for an entry. `None` is Undefined, which does not match.
-#[must_use]
 pub(crate) fn evaluate(filter: &Filter, entry: &impl Values) -> Option<bool> {
     match filter {
         Filter::And(all) => combine(all.iter().map(|part| evaluate(part, entry)), false),
@@ -50,7 +49,6 @@ fn any_value(entry: &impl Values, attribute: &str, test: impl Fn(&[u8]) -> bool)
 }
 
 /// Removes the options of an attribute description: `cn;lang-de` becomes `cn`.
-#[must_use]
 pub(crate) fn attribute_type(description: &str) -> &str {
     description.split(';').next().unwrap_or(description)
 }

@@ -14,7 +14,6 @@ struct State {
 
 impl Hold {
     /// Returns the number of requests that have reached this hold, including the abandoned and the released ones.
-    #[must_use]
     pub fn requests(&self) -> usize {
         self.0.borrow().requests
     }

@@ -73,13 +73,11 @@ impl Account {
     }
 
     /// Returns the times of the counted failures, oldest first.
-    #[must_use]
     pub(crate) fn failures(&self) -> &[Duration] {
         &self.failures
     }
 
     /// Returns the start of the lock, as of the last call to [`Account::is_locked`].
-    #[must_use]
     pub(crate) fn locked_since(&self) -> Option<Duration> {
         self.locked_since
     }

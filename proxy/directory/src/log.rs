@@ -89,37 +89,31 @@ impl Log {
     }
 
     /// Returns the last 65,536 binds, oldest first.
-    #[must_use]
     pub fn records(&self) -> Vec<BindRecord> {
         self.records.iter().cloned().collect()
     }
 
     /// Returns the number of binds with this name, in any spelling.
-    #[must_use]
     pub fn binds(&self, name: &str) -> u64 {
         self.names.get(&fold_name(name)).map_or(0, |counts| counts.binds)
     }
 
     /// Returns the number of failed binds with this name, including those during a lock.
-    #[must_use]
     pub fn failures(&self, name: &str) -> u64 {
         self.names.get(&fold_name(name)).map_or(0, |counts| counts.failures)
     }
 
     /// Returns the number of all binds, including anonymous ones.
-    #[must_use]
     pub fn total_binds(&self) -> u64 {
         self.total
     }
 
     /// Returns the number of accepted connections.
-    #[must_use]
     pub fn connections(&self) -> u64 {
         self.connections
     }
 
     /// Returns the number of requests with this operation tag ([`bindproxy_codec::op`]).
-    #[must_use]
     pub fn requests(&self, operation: u8) -> u64 {
         self.requests.get(&operation).copied().unwrap_or_default()
     }

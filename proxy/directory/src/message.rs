@@ -6,7 +6,6 @@ use bindproxy_codec::{edit, element, oid, op};
 
 /// Encodes an operation that is an LDAPResult (RFC 4511 section 4.1.9). `extra` holds encoded components that follow
 /// the diagnostic message.
-#[must_use]
 pub fn result(tag: u8, code: u32, matched_dn: &[u8], diagnostic: &[u8], extra: &[u8]) -> Vec<u8> {
     let mut body = Vec::with_capacity(16 + matched_dn.len() + diagnostic.len() + extra.len());
     put_integer(&mut body, element::ENUMERATED, code);
@@ -17,7 +16,6 @@ pub fn result(tag: u8, code: u32, matched_dn: &[u8], diagnostic: &[u8], extra: &
 }
 
 /// Encodes a SearchResultEntry (RFC 4511 section 4.5.2).
-#[must_use]
 pub fn search_entry(dn: &str, attributes: &[(String, Vec<Vec<u8>>)]) -> Vec<u8> {
     let mut list = Vec::new();
     for (name, values) in attributes {
@@ -36,7 +34,6 @@ pub fn search_entry(dn: &str, attributes: &[(String, Vec<Vec<u8>>)]) -> Vec<u8> 
     wrap(op::SEARCH_RESULT_ENTRY, &body)
 }
 
-#[must_use]
 pub fn extended(code: u32, diagnostic: &str, name: Option<&[u8]>, value: Option<&[u8]>) -> Vec<u8> {
     let mut extra = Vec::new();
     if let Some(name) = name {
@@ -49,7 +46,6 @@ pub fn extended(code: u32, diagnostic: &str, name: Option<&[u8]>, value: Option<
 }
 
 /// Encodes a control (RFC 4511 section 4.1.11).
-#[must_use]
 pub fn control(oid: &[u8], critical: bool, value: Option<&[u8]>) -> Vec<u8> {
     let mut body = Vec::new();
     put(&mut body, element::OCTET_STRING, oid);
@@ -63,7 +59,6 @@ pub fn control(oid: &[u8], critical: bool, value: Option<&[u8]>) -> Vec<u8> {
 }
 
 /// Encodes a passwordPolicyResponse control (draft-behera-ldap-password-policy section 6.2).
-#[must_use]
 pub fn password_policy_response(error: Option<u8>) -> Vec<u8> {
     let value = match error {
         Some(error) => vec![element::SEQUENCE, 3, 0x81, 1, error],
@@ -73,14 +68,12 @@ pub fn password_policy_response(error: Option<u8>) -> Vec<u8> {
 }
 
 /// Encodes a message from an encoded operation and encoded controls.
-#[must_use]
 pub fn message(message_id: u32, operation: &[u8], controls: &[Vec<u8>]) -> Vec<u8> {
     edit::assemble(message_id, operation, controls.iter().map(Vec::as_slice))
 }
 
 /// Rewrites all lengths with four bytes (`30 84 00 00 00 0c ...`), as Active Directory does. Bytes that are not BER
 /// stay unchanged.
-#[must_use]
 pub fn with_long_lengths(bytes: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(bytes.len() * 2);
     let mut rest = bytes;
@@ -97,7 +90,6 @@ pub fn with_long_lengths(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// Returns the message with another message ID.
-#[must_use]
 pub fn with_message_id(frame: &[u8], message_id: u32) -> Option<Vec<u8>> {
     let mut outer = frame;
     let mut body = element::expect(&mut outer, element::SEQUENCE).ok()?.body;

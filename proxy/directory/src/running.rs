@@ -24,13 +24,11 @@ pub struct RunningDirectory {
 
 impl RunningDirectory {
     /// Returns the address of the clear-text listener.
-    #[must_use]
     pub fn addr(&self) -> SocketAddr {
         self.addresses.plain
     }
 
     /// Returns the address of the LDAPS listener.
-    #[must_use]
     pub fn ldaps_addr(&self) -> Option<SocketAddr> {
         self.addresses.ldaps
     }
@@ -52,7 +50,6 @@ impl RunningDirectory {
     }
 
     /// Returns the locked directory. It answers no requests until the guard is dropped.
-    #[must_use]
     pub fn directory(&self) -> impl std::ops::DerefMut<Target = Directory> + '_ {
         let guard: MutexGuard<'_, Directory> = self.shared.directory.lock();
         guard
@@ -63,37 +60,31 @@ impl RunningDirectory {
     }
 
     /// Returns the number of failed binds with this name, including those during a lock.
-    #[must_use]
     pub fn failures(&self, name: &str) -> u64 {
         self.log(|log| log.failures(name))
     }
 
     /// Returns the number of binds with this name.
-    #[must_use]
     pub fn binds(&self, name: &str) -> u64 {
         self.log(|log| log.binds(name))
     }
 
     /// Returns the number of all binds, including anonymous ones.
-    #[must_use]
     pub fn total_binds(&self) -> u64 {
         self.log(Log::total_binds)
     }
 
     /// Returns the number of accepted connections.
-    #[must_use]
     pub fn connections(&self) -> u64 {
         self.log(Log::connections)
     }
 
-    #[must_use]
     pub fn locked(&self, name: &str) -> bool {
         let now = self.now();
         self.shared.directory.lock().locked(name, now)
     }
 
     /// Returns the number of failed binds that count towards a lock.
-    #[must_use]
     pub fn counted(&self, name: &str) -> usize {
         self.shared.directory.lock().counted(name)
     }
@@ -119,7 +110,6 @@ impl RunningDirectory {
     }
 
     /// Returns the directory's own time: the time since its start plus every [`Self::advance`].
-    #[must_use]
     pub fn now(&self) -> Duration {
         self.shared.now()
     }
@@ -131,7 +121,6 @@ impl RunningDirectory {
     }
 
     /// Returns true if every open connection has taken every announcement.
-    #[must_use]
     pub fn has_announced(&self) -> bool {
         self.announcements.is_empty()
     }

@@ -47,23 +47,19 @@ impl fmt::Debug for Match {
 
 impl Match {
     /// Matches every request.
-    #[must_use]
     pub fn any() -> Self {
         Self::default()
     }
 
     /// Matches requests with this operation tag ([`bindproxy_codec::op`]).
-    #[must_use]
     pub fn operation(operation: u8) -> Self {
         Self { operation: Some(operation), ..Self::default() }
     }
 
-    #[must_use]
     pub fn bind() -> Self {
         Self::operation(op::BIND_REQUEST)
     }
 
-    #[must_use]
     pub fn search() -> Self {
         Self::operation(op::SEARCH_REQUEST)
     }
@@ -168,7 +164,6 @@ pub struct ScriptedResult {
 }
 
 impl ScriptedResult {
-    #[must_use]
     pub fn code(code: u32) -> Self {
         Self { code, ..Self::default() }
     }
@@ -193,7 +188,6 @@ impl ScriptedResult {
     }
 
     /// Encodes the response to the request with this message ID and operation tag.
-    #[must_use]
     pub fn message(&self, message_id: u32, request: u8) -> Vec<u8> {
         let tag = self.tag.or_else(|| op::response_to(request)).unwrap_or(op::EXTENDED_RESPONSE);
         let operation = message::result(tag, self.code, &self.matched_dn, &self.diagnostic, b"");

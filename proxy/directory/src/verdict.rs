@@ -49,7 +49,6 @@ macro_rules! active_directory {
 }
 
 /// Returns the answer of this directory product.
-#[must_use]
 pub(crate) fn verdict(flavour: Flavour, outcome: Outcome, tell_locked: bool) -> Verdict {
     let answer = |code, diagnostic, password_policy| Verdict { code, diagnostic, password_policy };
     let wrong = code::INVALID_CREDENTIALS;

@@ -78,7 +78,6 @@ pub fn did_you_mean(similar: &[Person]) -> Option<String> {
 }
 
 /// Formats seconds since 1970 as a date and time in UTC (RFC 3339 section 5.6).
-#[must_use]
 pub fn rfc3339(unix_seconds: i64) -> String {
     let date = OffsetDateTime::from_unix_timestamp(unix_seconds).ok().and_then(|date| date.format(&Rfc3339).ok());
     // RFC 3339 has no year after 9999.

@@ -5,7 +5,6 @@ use std::ffi::{OsStr, OsString};
 
 use clap::{Command, Parser};
 
-#[must_use]
 pub fn value(name: impl AsRef<OsStr>) -> Option<OsString> {
     std::env::var_os(name).filter(|value| !value.as_encoded_bytes().trim_ascii().is_empty())
 }

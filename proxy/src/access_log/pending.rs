@@ -26,7 +26,6 @@ pub struct Pending {
 }
 
 impl Recorder {
-    #[must_use]
     pub fn new(queues: Arc<Queues>, worker: usize, clock: Clock) -> Rc<Self> {
         Rc::new(Self { queues, worker, clock })
     }
@@ -55,7 +54,6 @@ impl Recorder {
 }
 
 impl Pending {
-    #[must_use]
     pub fn is_for(&self, message_id: u32) -> bool {
         self.record.as_ref().is_some_and(|record| record.message_id == message_id)
     }

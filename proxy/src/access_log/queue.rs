@@ -30,7 +30,6 @@ pub struct Batch<'a> {
 }
 
 impl Queues {
-    #[must_use]
     pub fn new(workers: usize, metrics: Arc<Metrics>) -> Arc<Self> {
         Arc::new(Self {
             of_workers: (0..workers).map(|_| Mutex::default()).collect(),

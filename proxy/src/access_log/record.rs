@@ -113,7 +113,6 @@ pub enum Ending {
 }
 
 impl Ending {
-    #[must_use]
     pub fn code(self) -> Option<u32> {
         match self {
             Self::Directory(code) | Self::LoginContinues(code) | Self::SearchCache(code) | Self::CutOff(code) => code,

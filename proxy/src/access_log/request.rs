@@ -20,13 +20,11 @@ const MAX_NAME_BYTES: usize = 64;
 const MAX_ATTRIBUTES: usize = 64;
 
 /// Returns the identity of a client that has logged in with this name.
-#[must_use]
 pub fn named(name: &[u8]) -> Identity {
     Identity::Named(Text::of(name, MAX_DN_BYTES))
 }
 
 /// Describes a bind, and returns the identity that it asks for.
-#[must_use]
 pub fn of_bind(message: &[u8], peek: &Peek) -> (Identity, Request) {
     let (identity, unproven_name) = match bind_request::parse(message, peek).map(|it| (it.name, it.authentication)) {
         Ok(([], Authentication::Simple(_))) => (Identity::Anonymous, None),
@@ -42,7 +40,6 @@ pub fn of_bind(message: &[u8], peek: &Peek) -> (Identity, Request) {
 }
 
 /// Describes a request other than a bind. Returns `None` unless it is of a kind that is `logged`.
-#[must_use]
 pub fn of_operation(message: &[u8], peek: &Peek, by: &Identity, logged: &[AuditOperation]) -> Option<Request> {
     let is_read = matches!(peek.op, op::SEARCH_REQUEST | op::COMPARE_REQUEST);
     if !logged.contains(if is_read { &AuditOperation::Searches } else { &AuditOperation::Writes }) {

@@ -82,7 +82,6 @@ pub async fn check_connectivity(
 }
 
 /// Returns a warning for each address that the health checks have found sick, or would if clients used a suffix.
-#[must_use]
 pub fn sick_servers(targets: &Targets) -> Vec<CheckFinding> {
     const SKIPPED: &str = "the proxy skips it while another server is healthy";
     let mut findings = Vec::new();

@@ -11,7 +11,6 @@ use crate::admin::answers::Flush;
 
 pub(super) const VERSION: &str = "8.11.0";
 
-#[must_use]
 pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
     let mut value = match event {
         Event::Attempts { attempted, now, tick } => {

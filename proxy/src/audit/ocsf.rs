@@ -20,7 +20,6 @@ const LOW: u32 = 2;
 const MEDIUM: u32 = 3;
 const CRITICAL: u32 = 5;
 
-#[must_use]
 pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
     match event {
         Event::Attempts { attempted, now, tick } => {

@@ -28,7 +28,6 @@ const TRUST_REMEDY: &str = "if you trust it, name it with --config";
 impl ConfigFiles {
     /// Returns the named files or, if there are none, those that exist in the standard places. If none exists, returns
     /// the one in the working directory, so that loading it explains what to write.
-    #[must_use]
     pub fn paths(&self) -> Vec<PathBuf> {
         if !self.config.is_empty() {
             return named(&self.config);
@@ -38,7 +37,6 @@ impl ConfigFiles {
 
     /// Returns a warning if the file of the working directory is used without being named, and somebody else may have
     /// written it. It is used all the same, because the file in a container often has another owner.
-    #[must_use]
     pub fn warning(&self) -> Option<String> {
         let distrust = self.config.is_empty().then(|| ownership::distrust_of(Path::new(LOCAL_FILE)))??;
         Some(format!("./{LOCAL_FILE} {distrust}, and is part of the configuration; {TRUST_REMEDY}"))

@@ -23,14 +23,12 @@ pub struct ClusterClock {
 
 impl ClusterClock {
     /// Returns the clock of a process without a cluster: cluster time is the process's own.
-    #[must_use]
     pub fn alone(clock: Clock) -> Self {
         Self { clock, ahead: AtomicU64::new(0) }
     }
 
     /// Returns a clock that is seeded from the wall clock. Only the first member of a cluster keeps that time; a member
     /// that joins others adopts theirs.
-    #[must_use]
     pub fn seeded(clock: Clock) -> Self {
         let seeded = Self::alone(clock);
         seeded.set(seeded.host_time());
@@ -38,20 +36,17 @@ impl ClusterClock {
     }
 
     /// Returns what the wall clock shows, counted from the start of cluster time.
-    #[must_use]
     pub fn host_time(&self) -> Tick {
         Tick(0).after(self.clock.since_1970().saturating_sub(Duration::from_secs(EPOCH_UNIX_SECONDS)))
     }
 
     /// Returns the present cluster time.
-    #[must_use]
     pub fn now(&self) -> Tick {
         self.of(self.clock.now())
     }
 
     /// Converts a tick of the process's own clock to cluster time.
     #[inline]
-    #[must_use]
     pub fn of(&self, process: ProcessTick) -> Tick {
         Tick(process.0.wrapping_add(self.ahead.load(Ordering::Relaxed)))
     }

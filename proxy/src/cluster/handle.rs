@@ -203,7 +203,6 @@ impl ClusterHandle {
     }
 
     /// Returns whether another member has to be asked before the directory.
-    #[must_use]
     pub fn is_owned_by_peer(&self, credential: &Credential) -> bool {
         let owners = self.owners.load();
         !matches!(**self.coordination.load(), Coordination::Local)
@@ -211,19 +210,16 @@ impl ClusterHandle {
     }
 
     /// Returns the number of members that serve binds, with this one.
-    #[must_use]
     pub fn members(&self) -> u32 {
         self.owners.load().as_ref().map_or(1, |owners| owners.count())
     }
 
     /// Returns false while a member is of a release that sends any number of logins at once.
-    #[must_use]
     pub fn all_members_limit_logins(&self) -> bool {
         self.owners.load().as_ref().is_none_or(|owners| owners.all_members_limit_logins)
     }
 
     /// Returns whether a bind is refused when the owner of its name cannot be asked.
-    #[must_use]
     pub fn is_strict(&self) -> bool {
         matches!(**self.coordination.load(), Coordination::Strict)
     }
@@ -293,7 +289,6 @@ impl ClusterHandle {
     }
 
     /// Returns `None` while this process joins, and then whether it has everything that the others hold.
-    #[must_use]
     pub fn has_joined(&self) -> Option<bool> {
         *self.joined.borrow()
     }
@@ -304,7 +299,6 @@ impl ClusterHandle {
     }
 
     /// Returns whether everything has been handed over, or the cluster's thread has ended.
-    #[must_use]
     pub fn has_left(&self) -> bool {
         self.left.load(Ordering::Acquire) || self.inputs.is_closed()
     }

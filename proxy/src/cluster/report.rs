@@ -6,7 +6,6 @@ use bindproxy_core::cluster::node::Node;
 use bindproxy_help_desk::api::{ClusterReport, MemberReport, MemberStanding, Mode};
 use bindproxy_status::MemberState;
 
-#[must_use]
 pub(super) fn of(node: &Node) -> ClusterReport {
     let settings = node.settings();
     ClusterReport {

@@ -184,7 +184,6 @@ async fn run(start: Start, mut inputs: mpsc::UnboundedReceiver<Input>) {
 }
 
 /// Returns the hashing keys in use.
-#[must_use]
 pub fn key_ids(cache: &BindCache<Waiter>) -> KeyIds {
     let (current, previous) = cache.hasher().key_ids();
     KeyIds { current: KeyId(current), previous: previous.map(KeyId) }

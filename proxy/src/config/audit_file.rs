@@ -8,7 +8,6 @@ use rustix::fs::{Access, AtFlags, CWD, accessat};
 
 /// Returns why every event would be lost. It is no reason to refuse the configuration: logins work all the same, and the
 /// service may create the folder when it starts, or run as another user.
-#[must_use]
 pub fn unwritable_audit_file(config: &Config) -> Option<Problem> {
     let file = config.audit.as_ref()?.output.file.as_deref()?;
     let folder = file.parent().unwrap_or(file);

@@ -32,14 +32,12 @@ pub struct Loaded {
 
 impl Loaded {
     /// Returns the files whose contents are in `material`.
-    #[must_use]
     pub fn named_files(&self) -> Vec<PathBuf> {
         named_files(&self.config)
     }
 
     /// Returns the same configuration with the present contents of the files that it names. If some cannot be used, only
     /// the certificates that can are taken.
-    #[must_use]
     pub fn renewed(&self) -> Self {
         let mut report = Report::default();
         let fresh = material::load(&self.config, &Surroundings::present(), &mut report);

@@ -91,7 +91,6 @@ pub struct Pin {
 impl Pin {
     /// Returns true shortly before the certificate expires, when somebody is likely to renew it. One that has expired and
     /// is still in use, such as the one that Samba makes for itself, may stay for years.
-    #[must_use]
     pub fn is_due_for_renewal(&self, now_unix: i64) -> bool {
         (0..EXPIRY_NOTICE_SECONDS).contains(&self.validity.not_after_unix.saturating_sub(now_unix))
     }

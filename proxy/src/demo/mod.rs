@@ -118,7 +118,6 @@ pub async fn stop_signal() -> io::Result<()> {
 }
 
 /// Returns whether standard output is a terminal and `NO_COLOR` is not set (<https://no-color.org>).
-#[must_use]
 pub fn colours_on_stdout() -> bool {
     io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
 }

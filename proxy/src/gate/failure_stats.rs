@@ -119,7 +119,6 @@ impl Gate {
     }
 
     /// Returns how the directory locks accounts, if it is known.
-    #[must_use]
     pub fn lockout(&self) -> Option<Lockout> {
         self.failure_stats.policy.load().as_deref().copied()
     }
@@ -155,7 +154,6 @@ impl Gate {
     }
 
     /// Returns the counts of each worker by day.
-    #[must_use]
     pub fn days(&self) -> Vec<Days> {
         self.failure_stats.days.iter().map(|days| days.lock().clone()).collect()
     }
@@ -174,7 +172,6 @@ impl Gate {
     }
 
     /// Returns the start of the counts, in seconds since 1970.
-    #[must_use]
     pub fn counted_since(&self) -> u64 {
         self.failure_stats.began
     }

@@ -26,7 +26,6 @@ impl Gate {
     /// Alice is on holiday while the key is rotated. The record of her account still leads to her last login, but that
     /// was hashed with a key which is gone. Hashes do not name their key, so a login from before the start of this process
     /// or the removal of a key counts only if it is found under one of her `names`, hashed with the present keys.
-    #[must_use]
     pub fn has_lost_login(&self, names: &[String], age: Duration) -> bool {
         let has_login = |name: &String| {
             let known = self.cache.explain(NameQuery::Name(name.as_bytes()), self.time.now());

@@ -135,7 +135,6 @@ impl Shard {
 }
 
 impl SlotGuard {
-    #[must_use]
     pub fn result(&self) -> SlotResult {
         self.result
     }

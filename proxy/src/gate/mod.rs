@@ -68,7 +68,6 @@ pub struct Gate {
 }
 
 impl Gate {
-    #[must_use]
     pub fn new(
         cache: BindCache<Waiter>,
         time: ClusterClock,
@@ -94,35 +93,29 @@ impl Gate {
     }
 
     /// Returns the store of failed binds.
-    #[must_use]
     pub fn cache(&self) -> &Arc<BindCache<Waiter>> {
         &self.cache
     }
 
     /// Returns the clock of the cluster, by which the store and the reports count.
-    #[must_use]
     pub fn time(&self) -> &Arc<ClusterClock> {
         &self.time
     }
 
-    #[must_use]
     pub fn metrics(&self) -> &Metrics {
         &self.metrics
     }
 
-    #[must_use]
     pub fn sprays(&self) -> &SprayWatch {
         &self.sprays
     }
 
     /// Returns the names under which clients have lately tried these accounts.
-    #[must_use]
     pub fn names_of(&self, accounts: &[AccountId]) -> Vec<(AccountId, NameKey)> {
         self.accounts.names_of(accounts)
     }
 
     /// Returns the record by which the binds of this name are judged while its account cannot be read.
-    #[must_use]
     pub fn record_key_without_read(&self, name: NameKey) -> RecordKey {
         self.accounts.record_key_without_read(self.cache(), name)
     }
@@ -142,7 +135,6 @@ impl Gate {
         let _ = self.cluster.set(cluster);
     }
 
-    #[must_use]
     pub fn cluster(&self) -> Option<&Arc<ClusterHandle>> {
         self.cluster.get()
     }

@@ -38,7 +38,6 @@ impl PasswordChange {
 
     /// Returns whether failures were forgotten. An unreadable result counts as a success, because forgetting too much
     /// only costs attempts, and forgetting too little refuses a right password.
-    #[must_use]
     pub fn answered(mut self, result: Option<u32>, now: ProcessTick) -> bool {
         // Another proxy on the way says "unavailable" when it has lost the answer. After a referral, the client may
         // repeat the change at the server that it names, without this proxy.

@@ -50,19 +50,16 @@ impl SprayWatch {
         self.quiet_from.store(tables.as_ref().map_or(0, |tables| tables.quiet_from().0), Ordering::Relaxed);
     }
 
-    #[must_use]
     pub fn is_on(&self) -> bool {
         self.is_on.load(Ordering::Relaxed)
     }
 
     /// Returns false if no password is refused now.
-    #[must_use]
     pub fn may_refuse(&self, now: ProcessTick) -> bool {
         self.refuses.load(Ordering::Relaxed) && self.has_any(now)
     }
 
     /// Returns true if a bind with this password must not reach the directory, and counts the refusal.
-    #[must_use]
     pub fn refuse(&self, password: &[u8], bind: &ObservedBind<'_>, now: ProcessTick) -> bool {
         self.with_hash(password, |tables, hash| tables.refuse(hash, bind, now))
     }

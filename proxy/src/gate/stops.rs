@@ -29,7 +29,6 @@ impl Gate {
     }
 
     /// Returns those since the last call, the oldest first.
-    #[must_use]
     pub fn take_stops(&self) -> Vec<NewStop> {
         std::mem::take(&mut self.new_stops.lock())
     }

@@ -36,7 +36,6 @@ pub struct AdmissionLimits {
 }
 
 impl AdmissionLimits {
-    #[must_use]
     pub fn of(settings: &Settings) -> Self {
         Self { all: settings.max_clients, per_address: settings.config.limits.max_connections_per_client }
     }
@@ -44,7 +43,6 @@ impl AdmissionLimits {
 
 impl Admission {
     /// Counts a new connection, or returns `None` if there are too many.
-    #[must_use]
     pub fn admit(&self, limits: AdmissionLimits) -> Option<Admitted> {
         let mut counts = self.counts.lock();
         if counts.all >= limits.all {
@@ -58,7 +56,6 @@ impl Admission {
 impl Admitted {
     /// Counts the connection for its client's address, which may be known only after the PROXY header. Returns `false`
     /// if that address has too many connections.
-    #[must_use]
     pub fn count_for_address(&mut self, address: IpAddr, limits: AdmissionLimits) -> bool {
         if limits.per_address == 0 {
             return true;

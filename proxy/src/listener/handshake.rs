@@ -60,7 +60,6 @@ impl ConnectionGuard {
 }
 
 impl AcceptedSocket {
-    #[must_use]
     pub fn source(&self) -> Source {
         match self {
             Self::Tcp(_, peer) => Source::from(peer.ip()),

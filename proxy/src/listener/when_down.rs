@@ -17,7 +17,6 @@ pub struct Reopening {
 
 impl Reopening {
     /// Returns `None` for a listener that stays open.
-    #[must_use]
     pub fn of(index: usize, listener: &Listener, socket: &BoundSocket) -> Option<Self> {
         let address = match socket {
             BoundSocket::Tcp(_, address) => Some(*address),

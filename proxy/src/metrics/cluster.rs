@@ -74,7 +74,6 @@ impl ClusterMetrics {
     }
 
     /// Returns the number of open connections that this process opened (`Out`) or accepted (`In`).
-    #[must_use]
     pub fn links(&self, opened: MessageDirection) -> &IntGauge {
         &self.links[opened as usize]
     }

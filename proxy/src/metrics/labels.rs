@@ -20,7 +20,6 @@ macro_rules! closed_label {
             pub const LABELS: &'static [&'static str] = &[$($label,)+];
 
             /// Returns the text of the label.
-            #[must_use]
             pub const fn label(self) -> &'static str {
                 Self::LABELS[self as usize]
             }
@@ -209,7 +208,6 @@ closed_label! {
 impl Operation {
     /// Returns the operation for the tag byte of a request (RFC 4511 section 4.1.1), including the class and
     /// constructed bits: `0x60` is a BindRequest.
-    #[must_use]
     pub const fn from_tag(tag: u8) -> Self {
         match tag {
             0x60 => Self::Bind,
@@ -246,7 +244,6 @@ closed_label! {
 impl UpstreamResult {
     /// Converts a result code (RFC 4511 section 4.1.9). Besides 0, the two answers to a compare (5, 6) and a SASL
     /// exchange that continues (14) count as success.
-    #[must_use]
     pub const fn from_code(code: u32) -> Self {
         match code {
             0 | 5 | 6 | 14 => Self::Success,
@@ -276,7 +273,6 @@ pub type RequestResult = BindResult;
 
 impl BindResult {
     /// Converts a result code of the directory, as in [`UpstreamResult::from_code`].
-    #[must_use]
     pub const fn from_code(code: u32) -> Self {
         match UpstreamResult::from_code(code) {
             UpstreamResult::Success => Self::Success,

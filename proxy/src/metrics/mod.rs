@@ -137,7 +137,6 @@ pub struct Metrics {
 
 impl Metrics {
     /// Creates all series of these listeners and upstreams with value 0.
-    #[must_use]
     pub fn new(listeners: &[String], upstreams: &[String]) -> Self {
         let registry = Registry::new();
         let registrar = Registrar(&registry);
@@ -234,7 +233,6 @@ impl Metrics {
     }
 
     /// Returns how many binds had this decision and result.
-    #[must_use]
     pub fn bind_count(&self, decision: BindDecision, result: BindResult) -> u64 {
         self.binds[decision as usize][result as usize].get()
     }
@@ -245,7 +243,6 @@ impl Metrics {
     }
 
     /// Returns how many binds in shadow mode had this decision and result.
-    #[must_use]
     pub fn shadow_bind_count(&self, would: Would, result: BindResult) -> u64 {
         self.shadow_binds[would as usize][result as usize].get()
     }
@@ -257,7 +254,6 @@ impl Metrics {
     }
 
     /// Returns how many failed binds did not reach the directory.
-    #[must_use]
     pub fn lockout_attempts_prevented(&self) -> u64 {
         self.prevented.get()
     }
@@ -309,7 +305,6 @@ impl Metrics {
     }
 
     /// Returns the handles of a listener. Call it once, when the listener opens.
-    #[must_use]
     pub fn listener(&self, name: &str) -> ListenerMetrics {
         self.listeners.of(name)
     }
@@ -321,7 +316,6 @@ impl Metrics {
 
     /// Returns the handles of an upstream, and creates the series of a new one. Call it once, when the upstream is
     /// configured.
-    #[must_use]
     pub fn upstream(&self, name: &str) -> UpstreamMetrics {
         let mut names = self.upstream_names.lock();
         names.insert(name.to_owned());
@@ -346,13 +340,11 @@ impl Metrics {
     }
 
     /// Returns the handles of a relay. Call it once, when the relay is configured.
-    #[must_use]
     pub fn relay(&self, name: &str) -> RelayMetrics {
         self.relays.of(name)
     }
 
     /// Returns the handles of a relay's target, and creates the series of a new one.
-    #[must_use]
     pub fn relay_target(&self, relay: &str, target: &str) -> RelayTargetMetrics {
         self.relays.target(relay, target)
     }
@@ -363,27 +355,22 @@ impl Metrics {
         self.relays.forget(relay, target);
     }
 
-    #[must_use]
     pub fn cache(&self) -> CacheMetrics {
         self.cache.clone()
     }
 
-    #[must_use]
     pub fn search_cache(&self) -> SearchCacheMetrics {
         self.search_cache.clone()
     }
 
-    #[must_use]
     pub fn cluster(&self) -> &ClusterMetrics {
         &self.cluster
     }
 
-    #[must_use]
     pub fn pool_queue(&self) -> PoolQueueMetrics {
         self.queue.clone()
     }
 
-    #[must_use]
     pub fn account_reads(&self) -> AccountReads {
         self.account_reads.clone()
     }
@@ -452,7 +439,6 @@ impl Metrics {
     }
 
     /// Returns all metrics in the Prometheus text format 0.0.4.
-    #[must_use]
     pub fn render(&self) -> String {
         self.process.refresh();
         let families = {

@@ -39,7 +39,6 @@ impl SearchCacheMetrics {
     }
 
     /// Returns the handles of a rule, and creates the series of a new one.
-    #[must_use]
     pub fn rule(&self, name: &str) -> SearchRuleMetrics {
         let [lookups, insertions, removals] = self
             .families

@@ -46,7 +46,6 @@ struct Counters {
 }
 
 impl UpstreamMetrics {
-    #[must_use]
     pub fn connections(&self, state: PoolState) -> &IntGauge {
         match state {
             PoolState::Idle => &self.idle,
@@ -71,7 +70,6 @@ impl UpstreamMetrics {
         self.counters.durations[TimedOperation::from(operation) as usize].observe_alike(taken, count);
     }
 
-    #[must_use]
     pub fn sick(&self, reason: SickReason) -> &IntGauge {
         &self.counters.sick[reason as usize]
     }

@@ -44,7 +44,6 @@ pub struct Demand {
 
 /// Returns how many clients may be connected at once: the configured number, or fewer if the limit of open files is too
 /// low.
-#[must_use]
 pub fn max_clients(demand: Demand) -> u32 {
     let allowed = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     let workers = std::thread::available_parallelism().map_or(1, usize::from) as u64;
@@ -60,7 +59,6 @@ pub fn max_clients(demand: Demand) -> u32 {
 }
 
 /// Returns how many connections the admin port may have at once.
-#[must_use]
 pub fn max_admin_connections() -> usize {
     room_for_admin(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)) as usize
 }
@@ -80,7 +78,6 @@ fn room_for_clients(allowed: u64, own: u64, demand: Demand) -> u32 {
 }
 
 /// Returns whether a socket could not be opened because the process or the system has no free descriptor.
-#[must_use]
 pub fn is_exhausted(error: &io::Error) -> bool {
     matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
 }

@@ -18,7 +18,6 @@ pub struct Outbox {
 
 impl Outbox {
     /// Returns whether the socket has accepted everything.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty() && !self.unflushed
     }

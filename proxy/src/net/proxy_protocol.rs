@@ -33,7 +33,6 @@ pub struct Ends {
 
 impl Ends {
     /// Creates a value in which an IPv4 address has its own form, not that of IPv6.
-    #[must_use]
     pub fn new(client: SocketAddr, server: SocketAddr) -> Self {
         let canonical = |address: SocketAddr| SocketAddr::new(address.ip().to_canonical(), address.port());
         Self { client: canonical(client), server: canonical(server) }
@@ -69,7 +68,6 @@ pub fn parse(mode: ProxyProtocolMode, octets: &[u8]) -> Result<Option<ProxyHeade
 }
 
 /// Returns the version of the header that `octets` may be the start of.
-#[must_use]
 pub fn version_of(octets: &[u8]) -> Option<ProxyProtocolMode> {
     let agrees = |signature: &[u8]| signature.iter().zip(octets).all(|(expected, found)| expected == found);
     if agrees(SIGNATURE) {
@@ -129,7 +127,6 @@ fn parse_binary(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> 
 
 /// Returns the header for a client's connection. `None` stands for a client without an address, and for a connection
 /// that the proxy makes for itself.
-#[must_use]
 pub fn header(ends: Option<Ends>) -> Vec<u8> {
     const PROXY: u8 = 0x21;
     const UNSPECIFIED: u8 = 0x00;

@@ -17,7 +17,6 @@ pub enum Records<T> {
 
 impl<T> Records<T> {
     /// Returns `Found`, or `Empty` if there is no record.
-    #[must_use]
     pub fn of(records: Vec<T>, ttl: Duration) -> Self {
         if records.is_empty() { Self::Empty } else { Self::Found { records, ttl } }
     }

@@ -35,7 +35,6 @@ pub enum Liveness {
 }
 
 impl Transport {
-    #[must_use]
     pub fn is_tls(&self) -> bool {
         matches!(self, Self::ServerTls(_) | Self::ClientTls(_))
     }
@@ -50,7 +49,6 @@ impl Transport {
     }
 
     /// Returns the addresses of a client's connection, or `None` for a unix socket or a failed one.
-    #[must_use]
     pub fn ends(&self) -> Option<Ends> {
         let stream = self.tcp()?;
         Some(Ends::new(stream.peer_addr().ok()?, stream.local_addr().ok()?))
@@ -67,7 +65,6 @@ impl Transport {
 
     /// Checks the socket itself instead of tokio's cached readiness: a server may close an idle connection at the
     /// moment when it is about to be reused.
-    #[must_use]
     pub fn liveness(&self) -> Liveness {
         let mut byte = [0_u8; 1];
         let flags = RecvFlags::PEEK | RecvFlags::DONTWAIT;

@@ -39,31 +39,26 @@ pub enum Broken {
 
 impl Tunnel {
     /// Creates a tunnel that begins with bytes that were read earlier.
-    #[must_use]
     pub fn beginning_with(from_client: Vec<u8>, to_client: Vec<u8>) -> Self {
         Self { from_client: Direction::beginning_with(from_client), to_client: Direction::beginning_with(to_client) }
     }
 
     /// Returns whether a byte or the end of a side was read.
-    #[must_use]
     pub fn has_begun(&self) -> bool {
         self.from_client.has_begun || self.to_client.has_begun
     }
 
     /// Returns whether the client has finished and the server knows it.
-    #[must_use]
     pub fn client_has_finished(&self) -> bool {
         self.from_client.end == End::PassedOn
     }
 
     /// Returns whether the server has finished and the client knows it.
-    #[must_use]
     pub fn server_has_finished(&self) -> bool {
         self.to_client.end == End::PassedOn
     }
 
     /// Returns whether bytes wait for the client.
-    #[must_use]
     pub fn client_is_slow(&self) -> bool {
         !self.to_client.outbox.is_empty()
     }

@@ -131,7 +131,6 @@ impl From<Closing> for End {
 
 impl End {
     /// Classifies an error while reading from the client. rustls reports those of TLS as invalid data.
-    #[must_use]
     pub fn of_read(error: &io::Error) -> Self {
         if error.kind() == io::ErrorKind::InvalidData {
             Self::Explained(Closing::Tls, error.to_string())
@@ -145,7 +144,6 @@ impl End {
     /// With GnuTLS, libldap checks the certificate only when the handshake is complete. If it refuses it, it hangs up
     /// without an alert or a `close_notify`, after StartTLS with an unbind in clear text. haproxy's `check-ssl` ends with a
     /// reset instead, and finds nothing wrong.
-    #[must_use]
     pub fn of_first_read_over_tls(error: &io::Error) -> Self {
         match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
             Some(Error::InvalidMessage(InvalidMessage::InvalidContentType) | Error::AlertReceived(_)) => {
@@ -161,7 +159,6 @@ impl End {
     ///
     /// An idle client gets none. Postfix and RabbitMQ read it only after their next request, and take it for the answer,
     /// whereas they connect again without an error if the connection has just been closed.
-    #[must_use]
     pub fn notice(&self, has_unanswered_request: bool) -> Option<Vec<u8>> {
         let unanswered = |text| has_unanswered_request.then_some((code::UNAVAILABLE, text));
         let (code, text) = match self {

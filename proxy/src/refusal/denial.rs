@@ -34,7 +34,6 @@ denials! {
 
 impl Denial {
     /// Returns `None` if the answer is one that the directory has given to this password.
-    #[must_use]
     pub fn of_bind(reason: RefusalReason) -> Option<Self> {
         match reason {
             RefusalReason::StillWrong | RefusalReason::Coalesced => None,

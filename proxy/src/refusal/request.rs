@@ -77,7 +77,6 @@ impl From<Refusal> for ErrorAnswer {
 
 impl Refusal {
     /// Replaces the text for the client by one that says more.
-    #[must_use]
     pub fn telling(self, told: String) -> ErrorAnswer {
         ErrorAnswer { refusal: self, told: told.into() }
     }
@@ -85,19 +84,16 @@ impl Refusal {
 
 impl ErrorAnswer {
     /// Logs the refusal, and returns the answer to a request with the tag `request`. `None` if that gets no answer.
-    #[must_use]
     pub fn to_request(&self, message_id: u32, request: u8, client: Client<'_>) -> Option<Vec<u8>> {
         build::fault_response(message_id, request, self.code(), &self.told).inspect(|_| self.log(client))
     }
 
     /// Does the same for StartTLS, whose answer has a name.
-    #[must_use]
     pub fn to_start_tls(&self, message_id: u32, client: Client<'_>) -> Vec<u8> {
         self.log(client);
         build::extended_response(message_id, self.code(), &self.told, Some(oid::START_TLS))
     }
 
-    #[must_use]
     pub fn code(&self) -> u32 {
         REFUSALS[self.refusal as usize].0
     }

@@ -74,7 +74,6 @@ impl Relays {
     }
 
     /// Returns the relay for `listener`, or `None` if it speaks LDAP.
-    #[must_use]
     pub fn of(&self, listener: &config::Listener) -> Option<Arc<Relay>> {
         let name = listener.relay.as_deref()?;
         self.0.iter().find(|relay| *relay.name == *name).cloned()

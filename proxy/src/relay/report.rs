@@ -6,7 +6,6 @@ use super::Relays;
 
 impl Relays {
     /// Returns the present state of all targets that new clients can get.
-    #[must_use]
     pub fn report(&self) -> Vec<RelayReport> {
         let relay = |relay: &super::Relay| {
             let targets = relay.targets.load();

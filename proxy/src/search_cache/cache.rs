@@ -59,7 +59,6 @@ impl Active {
 
 impl SearchCache {
     /// Returns a cache without rules.
-    #[must_use]
     pub fn new(surroundings: Box<dyn Surroundings>, metrics: SearchCacheMetrics) -> Arc<Self> {
         let (active, store) = (ArcSwapOption::empty(), Mutex::new(Store::default()));
         Arc::new(Self { active, store, recorded_bytes: AtomicUsize::new(0), surroundings, metrics })
@@ -91,7 +90,6 @@ impl SearchCache {
         }
     }
 
-    #[must_use]
     pub fn has_rules(&self) -> bool {
         self.active.load().is_some()
     }

@@ -47,7 +47,6 @@ pub enum Lookup {
 
 impl Wanted {
     /// Returns `None` if no rule matches the search.
-    #[must_use]
     pub fn by(cache: &SearchCache, identity: Identity<'_>, request: &[u8], peek: &Peek) -> Option<Self> {
         let active = cache.active.load();
         let rule_set = &active.as_ref().filter(|_| peek.total <= MAX_REQUEST_BYTES)?.rule_set;
@@ -58,7 +57,6 @@ impl Wanted {
     }
 
     /// Looks for the answer. `now` is the time of the cluster.
-    #[must_use]
     pub fn look_up(&self, cache: &Arc<SearchCache>, coalescing: Coalescing, now: Tick) -> Lookup {
         let (Some(active), Some(question)) = (&*self.active, self.question) else { return Lookup::Bypass };
         let flight = match (cache.store.lock().decide(&question, now), coalescing) {

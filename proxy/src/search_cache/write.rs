@@ -30,7 +30,6 @@ enum Outcome {
 
 impl Write {
     /// Returns `None` for a request that only reads.
-    #[must_use]
     pub fn of(cache: &Arc<SearchCache>, request: &[u8], peek: &Peek) -> Option<Self> {
         let entry = match peek.op {
             op::ADD_REQUEST | op::MODIFY_REQUEST => entry_of(request, peek),

@@ -17,7 +17,6 @@ impl Server {
     /// The admin port answers until the end.
     ///
     /// Blocks until all threads have ended. Returns `false` if the deadline cut off a client.
-    #[must_use]
     pub fn drain(mut self, timeout: Duration) -> bool {
         self.shared.status.set_draining();
         self.shared.metrics.draining(true);

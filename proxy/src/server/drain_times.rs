@@ -29,7 +29,6 @@ pub(super) struct DrainTimes {
 
 impl DrainTimes {
     /// Divides `timeout`. Clients get at least half of it.
-    #[must_use]
     pub(super) fn of(timeout: Duration, in_cluster: bool) -> Self {
         let goodbye = if in_cluster { LEAVE_TIME } else { Duration::ZERO };
         let after_clients = NOTICE_TIME + goodbye + LAST_ANSWERS;

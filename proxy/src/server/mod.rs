@@ -164,18 +164,15 @@ impl Server {
     }
 
     /// Returns the address of the cluster port, or `None` without a cluster.
-    #[must_use]
     pub fn cluster_address(&self) -> Option<SocketAddr> {
         self.cluster_address
     }
 
     /// Returns the name and bound address of each TCP listener. A configured port 0 is replaced by the real one.
-    #[must_use]
     pub fn addresses(&self) -> &[(String, SocketAddr)] {
         &self.addresses
     }
 
-    #[must_use]
     pub fn admin_address(&self) -> SocketAddr {
         self.admin_address
     }

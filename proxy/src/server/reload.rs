@@ -92,7 +92,6 @@ pub(super) enum ReloadError {
 
 impl Reloader {
     /// Creates a reloader for the files of `loaded`, the active configuration.
-    #[must_use]
     pub fn new(
         shared: Arc<Shared>,
         settings: Arc<ArcSwap<Settings>>,
@@ -123,17 +122,14 @@ impl Reloader {
     }
 
     /// Returns the admin API's token, which follows every reload.
-    #[must_use]
     pub fn admin_token(&self) -> Arc<ArcSwapOption<AdminToken>> {
         self.admin_token.clone()
     }
 
-    #[must_use]
     pub fn relays(&self) -> Arc<Relays> {
         self.relays.clone()
     }
 
-    #[must_use]
     pub fn drain_timeout(&self) -> Duration {
         self.settings.load().config.drain.timeout_seconds.duration()
     }

@@ -20,7 +20,6 @@ pub struct ClientAddress {
 }
 
 impl ClientAddress {
-    #[must_use]
     pub fn new(address: IpAddr, port: Option<u16>) -> Self {
         Self { address: address.to_canonical(), port, control: None, speaks_v2: false }
     }

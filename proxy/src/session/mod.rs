@@ -109,7 +109,6 @@ pub enum Next {
 
 impl Session {
     /// Creates the session of a client that has completed its handshake.
-    #[must_use]
     pub fn new(
         worker: Rc<Worker>,
         listener: Arc<ListenerContext>,

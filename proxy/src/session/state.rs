@@ -96,7 +96,6 @@ impl Operations {
     /// A client could send two different searches with the ID 5, and the search cache would store the entries of one as
     /// the answer to the other. Or it could give a write the ID of a request that fails, so that the cache takes the
     /// write for refused and keeps the old data.
-    #[must_use]
     pub fn is_ambiguous(&self, message_id: u32) -> bool {
         message_id <= self.highest_given_up
             || message_id <= self.highest_started && self.list.iter().any(|other| other.message_id == message_id)
@@ -120,14 +119,12 @@ impl Operations {
         self.list.iter_mut().filter_map(Outstanding::fetch)
     }
 
-    #[must_use]
     pub fn has_write(&self) -> bool {
         let mut observers = self.list.iter().filter_map(|operation| operation.observers.as_ref());
         observers.any(|observers| matches!(observers.watched, Some(Watched::Write(_))))
     }
 
     /// Returns the oldest outstanding operation with this message ID.
-    #[must_use]
     pub fn find_mut(&mut self, message_id: u32) -> Option<&mut Outstanding> {
         self.list.iter_mut().find(|operation| operation.message_id == message_id)
     }
@@ -163,23 +160,19 @@ impl Operations {
     }
 
     /// Returns whether operations are outstanding, and all of them are searches that never end.
-    #[must_use]
     pub fn are_all_endless(&self) -> bool {
         !self.list.is_empty() && self.list.iter().all(|operation| operation.is_endless)
     }
 
     /// Returns the time at which the oldest extended operation was forwarded.
-    #[must_use]
     pub fn oldest_extended(&self) -> Option<ProcessTick> {
         self.list.iter().find(|operation| operation.request == op::EXTENDED_REQUEST).map(|operation| operation.since)
     }
 
-    #[must_use]
     pub fn len(&self) -> usize {
         self.list.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }

@@ -42,7 +42,6 @@ pub struct LoginCookie {
 pub struct Signer(pub Vec<Zeroizing<[u8; 32]>>);
 
 impl Signer {
-    #[must_use]
     pub fn signed(&self, login: &LoginCookie) -> String {
         // Writing text and numbers as JSON cannot fail.
         let content = serde_json::to_vec(login).unwrap_or_default();
@@ -52,7 +51,6 @@ impl Signer {
     }
 
     /// Returns the login if it was signed here and is still valid at `now`, the time since 1970.
-    #[must_use]
     pub fn verified(&self, text: &str, now: Duration) -> Option<LoginCookie> {
         let (content, signature) = text.split_once('.')?;
         let content = URL_SAFE_NO_PAD.decode(content).ok()?;
@@ -62,13 +60,11 @@ impl Signer {
     }
 
     /// Returns the CSRF token for the forms of `owner`, which another site cannot know.
-    #[must_use]
     pub fn form_token(&self, owner: &str) -> String {
         let token = self.0.first().map(|key| signature(key, "form", owner.as_bytes()));
         token.map(|token| URL_SAFE_NO_PAD.encode(token.as_bytes())).unwrap_or_default()
     }
 
-    #[must_use]
     pub fn is_token_of(&self, owner: &str, token: &str) -> bool {
         self.is_signed("form", owner.as_bytes(), token)
     }
@@ -90,7 +86,6 @@ fn signature(key: &[u8; 32], purpose: &str, content: &[u8]) -> blake3::Hash {
 }
 
 /// Returns the value of our cookie among those of a request.
-#[must_use]
 pub fn find(headers: &HeaderMap) -> Option<&str> {
     let cookies = headers.get_all(header::COOKIE).into_iter().filter_map(|value| value.to_str().ok());
     cookies.flat_map(|cookies| cookies.split("; ")).find_map(|cookie| cookie.strip_prefix(NAME)?.strip_prefix('='))

@@ -27,7 +27,6 @@ pub(super) fn path(next: &str, again: bool) -> String {
 }
 
 /// Returns `next` if it is a path of this page, so that a link cannot lead people to another site after they signed in.
-#[must_use]
 pub fn own_path(next: &str) -> &str {
     let rest = next.strip_prefix(START).filter(|rest| rest.bytes().all(|byte| byte.is_ascii_graphic()));
     if rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['?', '/'])) { next } else { START }

@@ -45,7 +45,6 @@ pub fn client_config(
 }
 
 /// Returns the same configuration for a handshake in which the server must show its certificate.
-#[must_use]
 pub fn without_resumption(config: &ClientConfig) -> Arc<ClientConfig> {
     let mut config = config.clone();
     config.resumption = Resumption::disabled();
@@ -53,7 +52,6 @@ pub fn without_resumption(config: &ClientConfig) -> Arc<ClientConfig> {
 }
 
 /// Returns the server's certificates, if they were verified in this handshake.
-#[must_use]
 pub fn verified_chain(connection: &ClientConnection) -> Option<&[CertificateDer<'static>]> {
     connection.peer_certificates().filter(|_| connection.handshake_kind() != Some(HandshakeKind::Resumed))
 }

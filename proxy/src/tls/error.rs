@@ -36,7 +36,6 @@ pub enum MaterialError {
 }
 
 impl MaterialError {
-    #[must_use]
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::NoCertificate => "write a file that has a `-----BEGIN CERTIFICATE-----` section",

@@ -76,13 +76,11 @@ pub enum TlsFault {
 
 impl TlsFault {
     /// Reads the error of a TLS stream, in the handshake or after it. Returns `None` if it is not about TLS.
-    #[must_use]
     pub fn of(error: &io::Error) -> Option<Self> {
         error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()).map(Self::from)
     }
 
     /// Reads the error of a handshake.
-    #[must_use]
     pub fn of_handshake(error: &io::Error) -> Self {
         Self::of(error).unwrap_or_else(|| match error.kind() {
             io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => Self::Closed,
@@ -91,7 +89,6 @@ impl TlsFault {
     }
 
     /// Returns what to change, in terms of the field `tls` of an upstream, a relay's target or a syslog server.
-    #[must_use]
     pub fn remedy(&self) -> String {
         const PIN: &str = "write that certificate as tls.pinnedCertificateFile";
         const OFFER: &str = "let it offer ECDHE with AES-GCM or ChaCha20, and an RSA key of 2048 bits or more or a key \

@@ -37,7 +37,6 @@ pub enum Skipped {
 }
 
 impl Skipped {
-    #[must_use]
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::Stray(_) => "copy it again, from `-----BEGIN CERTIFICATE-----` to `-----END CERTIFICATE-----`",
@@ -59,7 +58,6 @@ pub fn private_key(contents: &[u8]) -> Result<PrivateKeyDer<'static>, MaterialEr
 }
 
 impl MaterialFile {
-    #[must_use]
     pub fn read(contents: &[u8]) -> Self {
         let mut file = Self::default();
         file.damage = file.add_all(contents).err();
@@ -74,7 +72,6 @@ impl MaterialFile {
     }
 
     /// Returns the first few parts that are not used.
-    #[must_use]
     pub fn skipped(&self) -> &[Skipped] {
         &self.skipped
     }

@@ -50,7 +50,6 @@ impl Identity {
 impl Identity {
     /// Returns the time closest to `now_unix` at which the first certificate is valid, to check everything except the
     /// validity period.
-    #[must_use]
     pub fn moment_of_validity(&self, now_unix: i64) -> UnixTime {
         let moment = match self.certified.cert.first().map(validity) {
             Some(Ok(period)) => now_unix.min(period.not_after_unix).max(period.not_before_unix),

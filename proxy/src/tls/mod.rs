@@ -51,7 +51,6 @@ pub use validity::{Validity, chain_expiry, validity};
 /// A TLS 1.3 handshake hashes about forty times, and processors have instructions for SHA-256 but not for SHA-384. With
 /// `TLS_AES_256_GCM_SHA384`, which most clients list first, hashing was 15 % of the proxy's cost of a login. The order
 /// changes nothing about which suites are offered or accepted.
-#[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
     let mut provider = rustls::crypto::aws_lc_rs::default_provider();
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);

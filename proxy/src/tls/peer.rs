@@ -77,7 +77,6 @@ pub enum PeerError {
 
 impl PeerError {
     /// Reads the error of a TLS stream, in the handshake or at the first read.
-    #[must_use]
     pub fn of(error: &io::Error) -> Self {
         match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
             Some(error) => Self::from(error),
@@ -119,7 +118,6 @@ impl From<&Error> for PeerError {
 }
 
 /// Returns the server name for dialling. rustls requires one, but it is neither sent nor compared with anything.
-#[must_use]
 pub fn peer_server_name() -> ServerName<'static> {
     ServerName::IpAddress(IpAddr::V4(Ipv4Addr::UNSPECIFIED).into())
 }

@@ -97,7 +97,6 @@ struct QueuePosition<'a> {
 
 impl HandshakeScheduler {
     /// `queued` returns the number of sessions that wait for a connection to the directory.
-    #[must_use]
     pub fn new(clock: Clock, queued: impl Fn() -> usize + 'static) -> Rc<Self> {
         Rc::new(Self {
             clock,

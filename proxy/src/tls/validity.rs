@@ -44,7 +44,6 @@ pub fn validity(certificate: &CertificateDer<'_>) -> Result<Validity, NotX509> {
 
 /// Returns when the first certificate of an accepted chain ends, in seconds since 1970. One that has ended before `now`
 /// was not needed.
-#[must_use]
 pub fn chain_expiry(chain: &[CertificateDer<'_>], now: i64) -> Option<i64> {
     chain
         .iter()

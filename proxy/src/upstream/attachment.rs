@@ -30,7 +30,6 @@ pub enum Attachment {
 impl Attachment {
     /// Returns the connection if no other session uses it. The session leaves its group, because the caller may change the
     /// identity of the connection.
-    #[must_use]
     pub fn own(&mut self) -> Option<&mut ExclusiveConnection> {
         match self {
             Self::Own(own, membership) => {
@@ -60,13 +59,11 @@ impl Attachment {
     }
 
     /// Returns whether the directory may keep something for the session on this very connection.
-    #[must_use]
     pub fn has_server_side_state(&self) -> bool {
         matches!(self, Self::Own(own, _) if own.connection.server_state == ServerState::Lasting)
     }
 
     /// Returns whether the session's own connection has been idle for so long that a firewall may have dropped it.
-    #[must_use]
     pub fn is_due_for_probe(&self, now: ProcessTick) -> bool {
         matches!(self, Self::Own(own, _) if own.connection.idle_for(now) >= PROBE_AFTER_IDLE)
     }
@@ -79,7 +76,6 @@ impl Attachment {
     }
 
     /// Returns the membership of a session that could give up its own connection now.
-    #[must_use]
     pub fn could_share(&self) -> Option<&Membership> {
         match self {
             Self::Own(own, membership) => membership.as_ref().filter(|_| own.is_clean()),
@@ -88,7 +84,6 @@ impl Attachment {
     }
 
     /// Gives the connection of a logged-in session to its group, if it has one. No request may be outstanding.
-    #[must_use]
     pub fn into_shared(self) -> Self {
         match self {
             Self::Own(mut own, Some(membership)) if own.is_clean() => {
@@ -99,7 +94,6 @@ impl Attachment {
         }
     }
 
-    #[must_use]
     pub fn target(&self) -> &Arc<Target> {
         match self {
             Self::Own(own, _) => own.target(),
@@ -107,7 +101,6 @@ impl Attachment {
         }
     }
 
-    #[must_use]
     pub fn address(&self) -> &Arc<Address> {
         match self {
             Self::Own(own, _) => own.address(),
@@ -116,7 +109,6 @@ impl Attachment {
     }
 
     /// Returns whether the directory runs the next operation as anonymous.
-    #[must_use]
     pub fn is_anonymous(&self) -> bool {
         match self {
             Self::Own(own, _) => own.connection.is_anonymous(),
@@ -124,7 +116,6 @@ impl Attachment {
         }
     }
 
-    #[must_use]
     pub fn liveness(&self) -> Liveness {
         match self {
             Self::Own(own, _) => own.connection.transport.liveness(),
@@ -169,7 +160,6 @@ impl Attachment {
     }
 
     /// Returns whether an answer without an operation may belong to an abandoned one.
-    #[must_use]
     pub fn expects_strays(&self) -> bool {
         match self {
             Self::Own(own, _) => own.expects_strays,
@@ -179,7 +169,6 @@ impl Attachment {
     }
 
     /// Returns the number of bytes that the directory's socket has not accepted yet.
-    #[must_use]
     pub fn queued_len(&self) -> usize {
         match self {
             Self::Own(own, _) => own.outbox.waiting.len(),
@@ -188,7 +177,6 @@ impl Attachment {
     }
 
     /// Returns whether a large request of the session may still be in memory.
-    #[must_use]
     pub fn is_sending(&self) -> bool {
         self.queued_len() > 0 || matches!(self, Self::Shared(channel) if channel.is_sending_large())
     }
@@ -245,7 +233,6 @@ impl Attachment {
     }
 
     /// Returns the number of bytes that were received and held back.
-    #[must_use]
     pub fn held_len(&self) -> usize {
         match self {
             Self::Own(own, _) => own.connection.unread.len(),
@@ -277,7 +264,6 @@ impl Attachment {
     }
 
     /// Returns whether the client has only a part of the directory's last message.
-    #[must_use]
     pub fn is_mid_message(&self) -> bool {
         match self {
             Self::Own(own, _) => own.streaming > 0,

@@ -35,7 +35,6 @@ pub struct Groups {
 
 impl Groups {
     /// `workers` is the number of workers among which `sharing.connections` is divided.
-    #[must_use]
     pub fn new(pool: Rc<Pool>, workers: usize) -> Self {
         let limits = Limits::of(&pool.routing.targets(), workers);
         let resources = Resources::new(pool, limits);
@@ -44,13 +43,11 @@ impl Groups {
     }
 
     /// Returns the number of a bind. It must be drawn before the bind is sent, because answers arrive in any order.
-    #[must_use]
     pub fn next_serial(&self) -> Serial {
         self.resources.next_serial()
     }
 
     /// Makes a session a member of its group, after the directory has accepted `bind` without restrictions.
-    #[must_use]
     pub fn admit(&self, bind: &Bind, serial: Serial) -> Option<Membership> {
         if !matches!(self.resources.limits.get().mode, SharingMode::SameCredentials | SharingMode::WhenNeeded) {
             return None;
@@ -112,7 +109,6 @@ impl Groups {
     }
 
     /// Returns whether the servers have room for a connection for each anonymous listing, and the mode lets it be used.
-    #[must_use]
     pub fn shares_only_lookups(&self) -> bool {
         let has_room =
             || self.resources.pool.routing.targets().iter().all(|target| target.state.capacity.has_room_to_spare());

@@ -14,7 +14,6 @@ use super::targets::Targets;
 /// still shows 0, so the soft lockout would forward the guesses that lock her account.
 ///
 /// Health plays no part: while the PDC emulator is down, there is nothing to correct in the configuration.
-#[must_use]
 pub fn warning(targets: &Targets, target: &Arc<Target>, directory: &Directory) -> Option<String> {
     let domain = &directory.domain;
     let has_soft_lockout = targets.reader.as_ref()?.soft_lockout.is_some();

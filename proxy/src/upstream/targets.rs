@@ -97,20 +97,17 @@ impl Targets {
     }
 
     /// Returns these upstreams with `after` in the place of `before`, or `None` if `before` is not among them.
-    #[must_use]
     pub fn replacing(&self, before: &Arc<Endpoints>, after: Arc<Endpoints>) -> Option<Arc<Self>> {
         let mut next = self.clone();
         *next.upstreams.iter_mut().find(|upstream| Arc::ptr_eq(upstream, before))? = after;
         Some(next.with_servers())
     }
 
-    #[must_use]
     pub fn upstreams(&self) -> &[Arc<Endpoints>] {
         &self.upstreams
     }
 
     /// Returns the servers that speak for their upstreams, see [`Endpoints::representatives`].
-    #[must_use]
     pub fn representatives(&self) -> Vec<&Arc<Target>> {
         self.upstreams.iter().flat_map(|upstream| upstream.representatives()).collect()
     }
@@ -121,7 +118,6 @@ impl Targets {
     }
 
     /// Returns the servers that may be tried now, best first. `name` is the name of a bind, see [`Self::affinity_of`].
-    #[must_use]
     pub fn in_order(&self, name: Option<NameHash>, now: ProcessTick) -> Vec<(Arc<Target>, Tier)> {
         let counter = self.list.first().map_or(0, |target| target.state.next_round_robin());
         let healthy = self.order(name, counter, TargetState::is_healthy);
@@ -160,7 +156,6 @@ impl Targets {
     }
 
     /// Returns how long a request waits for a connection to a silent server.
-    #[must_use]
     pub fn connection_wait(&self) -> Duration {
         self.policy.connect_timeout_seconds.duration().max(self.policy.request_timeout_seconds.duration())
     }
@@ -169,13 +164,11 @@ impl Targets {
     ///
     /// sssd waits 6 s at each proxy, and then stays offline for a minute. So this is 4 s by default, and does not grow with
     /// `requestTimeoutSeconds`.
-    #[must_use]
     pub fn standby_delay(&self) -> Duration {
         (self.policy.connect_timeout_seconds.duration() + Duration::from_secs(1)).min(self.connection_wait() * 4 / 5)
     }
 
     /// Returns the hash that decides to which upstream the binds of `name` go, or `None` if the name does not matter.
-    #[must_use]
     pub fn affinity_of(&self, name: &[u8]) -> Option<NameHash> {
         (self.policy.strategy == Strategy::Affinity && !name.is_empty()).then(|| NameHash::of(name))
     }
@@ -183,21 +176,18 @@ impl Targets {
     /// Returns true if there are several servers of an Active Directory. Each domain controller has its own
     /// `badPwdCount`, and the failures add up at the PDC emulator, so the count that is read at one of them may be too
     /// low.
-    #[must_use]
     pub fn counts_per_server(&self) -> bool {
         let kind = |target: &Arc<Target>| Some(self.reader.as_ref()?.directory(&target.name)?.kind);
         self.list.len() > 1 && self.list.iter().any(|target| kind(target) == Some(Kind::ActiveDirectory))
     }
 
     /// Returns the server to which the binds of `name` go now, or `None` if all are down.
-    #[must_use]
     pub fn upstream_of(&self, name: NameHash) -> Option<&Arc<Target>> {
         let first = |is_usable| self.order(Some(name), 0, is_usable).next();
         first(TargetState::is_healthy).or_else(|| first(TargetState::is_up))
     }
 
     /// Returns the servers to which the next unknown password of `account` may go, among those that are `reachable`.
-    #[must_use]
     pub fn next_for_password(
         &self,
         account: Option<AccountId>,
@@ -214,7 +204,6 @@ impl Targets {
     }
 
     /// Returns whether a client that could not keep its connection would keep one after its next bind.
-    #[must_use]
     pub fn has_room_again(&self, held: &HeldByClients) -> bool {
         let up = || self.list.iter().filter(|target| target.state.is_up());
         // The next bind of the same name goes to the same upstream.
@@ -226,20 +215,17 @@ impl Targets {
     }
 
     /// Returns whether `target` is part of this configuration, with unchanged settings.
-    #[must_use]
     pub fn is_current(&self, target: &Arc<Target>) -> bool {
         self.list.iter().any(|current| Arc::ptr_eq(current, target))
     }
 
     /// Returns whether the server of `target` is still configured or listed, even with changed settings.
-    #[must_use]
     pub fn has_server_of(&self, target: &Target) -> bool {
         self.list.iter().any(|current| Arc::ptr_eq(&current.state, &target.state))
     }
 
     /// Returns whether a new anonymous client may be sent to `target`. A standby takes none while a server with a
     /// better priority is healthy.
-    #[must_use]
     pub fn takes_new_clients(&self, target: &Arc<Target>) -> bool {
         let has_healthy_server = self.list.iter().any(|target| target.state.is_healthy());
         let is_usable = if has_healthy_server { TargetState::is_healthy } else { TargetState::is_up };
@@ -247,14 +233,12 @@ impl Targets {
     }
 
     /// Returns true if `target` gets clients only while a better server is down or sick.
-    #[must_use]
     pub fn is_standby(&self, target: &Arc<Target>) -> bool {
         !self.is_best(target, |_| true)
     }
 
     /// Returns true if no server has a better priority than `target`, even if the strategy ignores priorities. The binds
     /// that are tied to an account go by them with every strategy.
-    #[must_use]
     pub fn has_best_priority(&self, target: &Arc<Target>) -> bool {
         self.is_best_by(Strategy::Affinity, target, |_| true)
     }
@@ -282,7 +266,6 @@ impl Targets {
     /// Returns whether a client that is free to move would be better served elsewhere than at this address. A client at
     /// a healthy standby moves only if the primary has room for it, or it would give up a working connection for
     /// nothing.
-    #[must_use]
     pub fn has_better_than(&self, target: &Arc<Target>, address: &Address) -> bool {
         if !address.is_healthy() {
             return self.has_healthy_server();
@@ -294,7 +277,6 @@ impl Targets {
     }
 
     /// Returns the best server that has a better priority than `standby`, and is skipped only because it looks empty.
-    #[must_use]
     pub fn empty_looking_server_before(&self, standby: &Target) -> Option<&Arc<Target>> {
         let priority = |target: &Target| {
             let upstream = self.upstreams.iter().find(|upstream| *upstream.configured.name == *target.upstream)?;
@@ -317,7 +299,6 @@ impl Targets {
     }
 
     /// Returns what a session should do about its connection to `address`.
-    #[must_use]
     pub fn advice(&self, address: &Address, opened: ProcessTick, now: ProcessTick) -> Advice {
         if address.is_healthy() {
             return Advice::Stay;
@@ -328,7 +309,6 @@ impl Targets {
     }
 
     /// Returns whether a session should test its idle connection to `address`, see `AddressHealth::begin_test`.
-    #[must_use]
     pub fn begin_test(&self, target: &Target, address: &Address, now: ProcessTick) -> bool {
         // A test that times out costs its client the connection. Unless another server works, the client would stay
         // anyway, so in a pause of the only server the test could only do harm.
@@ -350,7 +330,6 @@ impl Targets {
     }
 
     /// Returns whether a session may have a connection that it should leave.
-    #[must_use]
     pub fn has_connections_to_move(&self) -> bool {
         let has_some = |target: &Arc<Target>| {
             let mut used = target.state.addresses.all().into_iter().filter(|address| address.has_connections());
@@ -361,25 +340,21 @@ impl Targets {
         self.list.iter().any(has_some)
     }
 
-    #[must_use]
     pub fn has_healthy_server(&self) -> bool {
         self.list.iter().any(|target| target.state.is_healthy() && target.state.addresses.may_be_healthy())
     }
 
-    #[must_use]
     pub fn are_all_down(&self) -> bool {
         self.list.iter().all(|target| !target.state.is_up())
     }
 
     /// Returns the problem and its remedy if the servers, as last seen, do not all hold the same directory.
-    #[must_use]
     pub fn different_directories(&self) -> Option<String> {
         let servers = self.list.iter().filter_map(|it| Some((&*it.name, it.state.root_dse.suffixes()?)));
         suffixes::different_directories(&servers.collect::<Vec<_>>())
     }
 
     /// Returns when the certificate of `target` expires, in seconds since 1970. A pinned one is accepted for ever.
-    #[must_use]
     pub fn certificate_expiry(&self, target: &Target) -> Option<i64> {
         let upstream = self.upstreams.iter().find(|upstream| *upstream.configured.name == *target.upstream)?;
         target
@@ -389,14 +364,12 @@ impl Targets {
     }
 
     /// Returns whether clients that have not logged in are refused at `target`, because they might act as the proxy.
-    #[must_use]
     pub fn refuses_anonymous(&self, target: &Target) -> bool {
         let mut configured = self.upstreams.iter().map(|upstream| &upstream.configured);
         target.hides_login() && !configured.any(|it| *it.name == *target.upstream && it.insecure_allow_anonymous)
     }
 
     /// Returns whether binds to `target` carry the password policy control even if the client did not send it.
-    #[must_use]
     pub fn adds_password_policy(&self, target: &Target) -> bool {
         match self.request_password_policy {
             RequestPasswordPolicy::Always => true,
@@ -406,7 +379,6 @@ impl Targets {
     }
 
     /// Returns whether requests to `target` carry the address of their client.
-    #[must_use]
     pub fn tells_client_address(&self, target: &Target) -> bool {
         match self.policy.tell_client_address {
             TellClientAddress::Always => true,
@@ -417,7 +389,6 @@ impl Targets {
 
     /// Returns whether a client's search is a health check that came back. A check of another proxy counts only while
     /// all upstreams lead back, because then the two proxies lead only to each other.
-    #[must_use]
     pub fn is_check_that_came_back(&self, search: &[u8], peek: &Peek) -> bool {
         match self.check_mark.origin_of(search, peek) {
             None => false,

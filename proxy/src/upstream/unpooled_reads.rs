@@ -188,7 +188,6 @@ fn lockout(targets: &Targets, directory: Option<&Directory>) -> Option<Lockout> 
 }
 
 /// Returns whether an old password can lock an account of this directory.
-#[must_use]
 pub fn safety(targets: &Targets, directory: Option<&Directory>) -> Safety {
     let soft_lockout = targets.reader.as_ref().and_then(|reader| reader.soft_lockout.as_ref());
     let readable = directory.filter(|directory| targets.reader.is_some() && directory.readable.is_ok());
@@ -220,7 +219,6 @@ pub fn safety(targets: &Targets, directory: Option<&Directory>) -> Safety {
 ///
 /// A written policy would otherwise be judged as if the accounts could not be read, and the reboot of one domain
 /// controller would raise the alarm. Without `directory`, nothing depends on the server.
-#[must_use]
 pub fn safety_while_down(targets: &Targets) -> Safety {
     if targets.reader.is_some() && targets.lockout.is_some() && !targets.in_shadow {
         Safety::Down
@@ -233,7 +231,6 @@ pub fn safety_while_down(targets: &Targets) -> Safety {
 ///
 /// Not yet read is not unreadable. Otherwise every start with `softLockout` would report unprotected accounts for a
 /// moment, and the operator would publish that as a warning.
-#[must_use]
 pub fn safety_before_survey(targets: &Targets) -> Safety {
     let unread = safety(targets, None);
     let depends_on_survey = unread.is_at_risk() || unread == Safety::PolicyUnreadable;

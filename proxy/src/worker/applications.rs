@@ -13,7 +13,6 @@ pub struct Applications {
 }
 
 impl Applications {
-    #[must_use]
     pub fn of(config: &Config) -> Self {
         let named: Vec<_> = config.applications.iter().map(|it| (ApplicationId::of(&it.name), it.clone())).collect();
         let by_listener = config.listeners.iter().map(|listener| {
@@ -24,19 +23,16 @@ impl Applications {
     }
 
     #[inline]
-    #[must_use]
     pub fn of_listener(&self, position: usize) -> Option<ApplicationId> {
         *self.by_listener.get(position)?
     }
 
     /// Returns `None` without an ID, and for an application that has been renamed or removed.
-    #[must_use]
     pub fn name(&self, id: Option<ApplicationId>) -> Option<&str> {
         let (_, application) = self.named.iter().find(|(known, _)| Some(*known) == id)?;
         Some(&application.name)
     }
 
-    #[must_use]
     pub fn hint(&self, name: &str) -> Option<&str> {
         let (_, application) = self.named.iter().find(|(_, application)| application.name == name)?;
         application.hint.as_deref()

@@ -99,7 +99,6 @@ pub enum Order {
 }
 
 impl Shared {
-    #[must_use]
     pub fn new(
         clock: Clock,
         cache: BindCache<Waiter>,
@@ -203,7 +202,6 @@ impl Scratch {
 }
 
 impl Worker {
-    #[must_use]
     pub fn new(id: usize, shared: Arc<Shared>, settings: Arc<Settings>, load: Arc<AtomicU32>) -> Rc<Self> {
         let heartbeat = shared.status.heartbeat(&format!("core-{id}"), shared.clock.now());
         let sessions = Rc::new(SessionTable::default());
@@ -244,7 +242,6 @@ impl Worker {
         })
     }
 
-    #[must_use]
     pub fn now(&self) -> ProcessTick {
         self.shared.clock.now()
     }
@@ -255,7 +252,6 @@ impl Worker {
     }
 
     /// Returns whether the process is draining.
-    #[must_use]
     pub fn is_draining(&self) -> bool {
         self.draining.get()
     }
@@ -317,7 +313,6 @@ impl Worker {
     }
 
     /// Returns the worker with the fewest sessions, or this one if no other has fewer.
-    #[must_use]
     pub fn least_loaded(&self) -> usize {
         let Some(workers) = self.shared.workers.get() else { return self.id };
         let load = |worker: &WorkerHandle| worker.sessions.load(Ordering::Relaxed);

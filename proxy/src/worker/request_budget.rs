@@ -22,7 +22,6 @@ pub struct RequestBudget {
 struct Waiting<'a>(&'a AtomicU32);
 
 impl RequestBudget {
-    #[must_use]
     pub fn new(total: u32) -> Arc<Self> {
         Arc::new(Self { total, free: Arc::new(Semaphore::new(total as usize)), waiting: AtomicU32::new(0) })
     }
@@ -34,7 +33,6 @@ impl RequestBudget {
         self.free.clone().acquire_many_owned(u32::try_from(bytes).unwrap_or(u32::MAX).min(self.total)).await.ok()
     }
 
-    #[must_use]
     pub fn is_waited_for(&self) -> bool {
         self.waiting.load(Ordering::Relaxed) > 0
     }

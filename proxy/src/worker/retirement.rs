@@ -16,7 +16,6 @@ pub struct Retirement {
 
 impl Retirement {
     /// Creates a counter. `jitter` is a random number between 0 and 1.
-    #[must_use]
     pub fn new(jitter: f64) -> Self {
         Self { accepted: AtomicU64::new(0), due: Notify::new(), jitter }
     }

@@ -103,19 +103,16 @@ impl Settings {
     }
 
     /// Returns the same configuration with other servers.
-    #[must_use]
     pub fn with_targets(&self, targets: Arc<Targets>) -> Arc<Self> {
         Arc::new(Self { max_clients: max_clients(&self.config, &targets), targets, ..self.clone() })
     }
 
     /// Returns the operations that the access log shows.
-    #[must_use]
     pub fn logged_operations(&self) -> &[AuditOperation] {
         self.config.audit.as_ref().map_or(&[], |audit| &audit.operations)
     }
 
     /// `clients` is the number of those that are connected to the process.
-    #[must_use]
     pub fn time_limits(&self, clients: u32, draining: bool) -> TimeLimits {
         let limits = &self.config.limits;
         TimeLimits {
@@ -143,7 +140,6 @@ fn max_clients(config: &Config, targets: &Targets) -> u32 {
 }
 
 /// Returns the rules of the failed-bind cache. `random` is the key if the configuration has no `keyFile`.
-#[must_use]
 pub fn policy(loaded: &Loaded, random: &HashKey) -> StorePolicy {
     let cache = &loaded.config.cache;
     let key = |octets: &config::HashKey| HashKey::from_bytes(*octets.expose());

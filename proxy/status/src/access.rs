@@ -31,7 +31,6 @@ pub enum AccessReason {
 }
 
 impl Access {
-    #[must_use]
     pub fn is_readable(&self) -> bool {
         match self.reason {
             AccessReason::Readable | AccessReason::NotTracked => true,

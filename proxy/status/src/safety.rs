@@ -35,7 +35,6 @@ pub enum Safety {
 }
 
 impl Safety {
-    #[must_use]
     pub fn is_safe(self) -> bool {
         match self {
             Self::NoLockout | Self::Safe { .. } => true,
@@ -51,7 +50,6 @@ impl Safety {
 
     /// Returns whether an account is known to be at risk. Shadow mode, an unknown policy and a server that is down are
     /// neither this nor safe.
-    #[must_use]
     pub fn is_at_risk(self) -> bool {
         match self {
             // An old password of a trusted domain is remembered like any other. Only that domain's policy is unknown.
@@ -73,7 +71,6 @@ impl Safety {
     }
 
     /// Returns the text for `check --connect`, which prints the remedy for a gap itself.
-    #[must_use]
     pub fn in_check(self) -> String {
         match self {
             Self::Unprotected { gap } if gap != UnprotectedReason::TooManyLogins => format!("{UNPROTECTED}: {gap}"),
@@ -82,7 +79,6 @@ impl Safety {
     }
 
     /// Returns the reason for a Kubernetes condition.
-    #[must_use]
     pub fn reason(self) -> &'static str {
         match self {
             Self::NoLockout => "NoLockout",

@@ -39,7 +39,6 @@ pub enum UpstreamReason {
 
 impl UpstreamReason {
     /// Returns true for the states of a server that is reached.
-    #[must_use]
     pub fn is_up(self) -> bool {
         match self {
             Self::Healthy

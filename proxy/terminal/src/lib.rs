@@ -13,7 +13,6 @@ const MAX_EXPLANATION_BYTES: usize = 1024;
 
 /// Returns true for control characters, line and paragraph separators, and invisible characters such as those that
 /// change the direction of a line.
-#[must_use]
 pub fn needs_escaping(character: char) -> bool {
     character.is_control()
         || matches!(
@@ -65,31 +64,26 @@ impl Escaped<'_> {
 }
 
 /// Escapes and cuts a name or a message, as [`Escaped`] does.
-#[must_use]
 pub fn safe(text: &str) -> String {
     Escaped(text.as_bytes()).to_string()
 }
 
 /// Escapes like [`safe`], but leaves room for the remedy at the end of an explanation.
-#[must_use]
 pub fn explanation(text: &str) -> String {
     Escaped(text.as_bytes()).up_to(MAX_EXPLANATION_BYTES)
 }
 
 /// Escapes like [`safe`], but does not cut. For texts such as a hint that is to be pasted.
-#[must_use]
 pub fn whole(text: &str) -> String {
     Escaped(text.as_bytes()).up_to(usize::MAX)
 }
 
 /// Escapes like [`whole`], but keeps the line feeds.
-#[must_use]
 pub fn lines(text: &str) -> String {
     text.split('\n').map(whole).collect::<Vec<_>>().join("\n")
 }
 
 /// Escapes serialised JSON with the escapes of JSON, so that a program still reads the same values.
-#[must_use]
 pub fn json(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {

@@ -191,7 +191,6 @@ pub enum Step {
 }
 
 impl Step {
-    #[must_use]
     pub fn changes_password(&self) -> bool {
         match self {
             Self::Ask(requests) | Self::Pipeline(requests) | Self::SameId(requests) => {

@@ -19,13 +19,11 @@ pub struct ClockSample {
 
 impl ClockLead {
     /// Returns the lead of a directory whose clock showed `reported` when this host's showed `own`.
-    #[must_use]
     pub fn between(reported: DirectoryTime, own: DirectoryTime) -> Self {
         Self(reported.0.saturating_sub(own.0))
     }
 
     /// Converts the time of this host to that of the directory.
-    #[must_use]
     pub fn time(self, since_1970: Duration) -> DirectoryTime {
         DirectoryTime(DirectoryTime::of_unix(since_1970).0.saturating_add(self.0))
     }
@@ -33,7 +31,6 @@ impl ClockLead {
     /// Returns this lead if it agrees with the sample, or else the smallest one that does. With too large a lead,
     /// failures would look as if they had left the window while the directory still counts them, and the next guess
     /// could lock.
-    #[must_use]
     pub fn corrected(self, ClockSample { written, elapsed }: ClockSample, since_1970: Duration) -> Self {
         if (written.before(TIMESTAMP_ROUNDING)..=written.after(elapsed + TIMESTAMP_ROUNDING))
             .contains(&self.time(since_1970))

@@ -11,19 +11,16 @@ const READ_ONLY: &str = "msDS-isRODC";
 const PARTIAL_SECRETS: &str = "1.2.840.113556.1.4.1920";
 
 /// Returns the search for the role of the controller with this [`NAME`]. Samba's rootDSE does not tell it.
-#[must_use]
 pub fn role_search(name: &str) -> Search {
     Search::of_entry(name, &[READ_ONLY])
 }
 
 /// `entry` is a rootDSE, or the answer to [`role_search`].
-#[must_use]
 pub fn is_read_only(entry: &Entry) -> bool {
     entry.has_value(READ_ONLY, "TRUE") || entry.has_value("supportedCapabilities", PARTIAL_SECRETS)
 }
 
 /// Returns `DC1` for the [`NAME`] `CN=NTDS Settings,CN=DC1,CN=Servers,...`.
-#[must_use]
 pub fn short_name(name: &str) -> &str {
     name.split(',').nth(1).and_then(|part| part.split_once('=')).map_or(name, |(_, server)| server)
 }

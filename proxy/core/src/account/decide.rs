@@ -24,7 +24,6 @@ pub enum RetryDecision {
 }
 
 impl RetryDecision {
-    #[must_use]
     pub fn refuses(self) -> bool {
         matches!(self, Self::StillWrong | Self::Refuse)
     }
@@ -58,7 +57,6 @@ const FOR_TTL_BITS: u64 = 0xFFFF << 48;
 
 /// Returns the version to store with a failure that ends with its TTL, or earlier when `version` changes.
 #[inline]
-#[must_use]
 pub(crate) fn for_ttl(version: PasswordVersion) -> PasswordVersion {
     PasswordVersion::from_bits(version.bits() | FOR_TTL_BITS).unwrap_or(version)
 }
@@ -68,7 +66,6 @@ impl CurrentVersion {
     pub(crate) const NOBODY: Self = Self { version: PasswordVersion::NO_ACCOUNT, is_conclusive: false };
 
     /// `changes_unseen` says that the password is known to have changed under this same version.
-    #[must_use]
     pub fn of(state: &AccountState, changes_unseen: bool) -> Self {
         // An unchanged version proves nothing if changes do not show, or if the entry was edited: an administrator may
         // have lifted an access rule under which OpenLDAP refused Alice's right password.
@@ -78,7 +75,6 @@ impl CurrentVersion {
 
     /// Returns whether a failure under `version` holds, or `None` if its TTL decides.
     #[inline]
-    #[must_use]
     pub fn holds(self, version: PasswordVersion) -> Option<bool> {
         if version == self.version && self.is_conclusive {
             return Some(true);
@@ -89,13 +85,11 @@ impl CurrentVersion {
 
 /// Returns true if a failure was stored under the `current` version, for its TTL or until a change.
 #[inline]
-#[must_use]
 pub(crate) fn is_same(stored: PasswordVersion, current: PasswordVersion) -> bool {
     stored == current || stored == for_ttl(current)
 }
 
 /// Decides about a password that is remembered as wrong.
-#[must_use]
 pub fn repeated(remembered: &RememberedFailure, current_version: CurrentVersion) -> RetryDecision {
     let RememberedFailure { password_version, is_live, age } = *remembered;
     match current_version.holds(password_version) {
@@ -122,7 +116,6 @@ pub enum Retention {
 
 impl Retention {
     /// Returns the password version to store with the failure.
-    #[must_use]
     pub fn password_version(self) -> Option<PasswordVersion> {
         match self {
             Self::UntilChange(version) => Some(version),
@@ -133,7 +126,6 @@ impl Retention {
 
     /// Returns true if the state of the account explains why a good password was refused. Such a refusal is no sign
     /// that the server's password backend is down.
-    #[must_use]
     pub(crate) fn is_explained_by_state(self) -> bool {
         self != Self::PlainTtl
     }
@@ -144,7 +136,6 @@ impl Retention {
 pub(crate) const SETTLING_TIME: Duration = Duration::from_secs(2);
 
 /// Returns true if the password was changed a moment ago.
-#[must_use]
 pub(crate) fn is_settling(state: &AccountState) -> bool {
     state.changed.time().is_some_and(|changed| state.read_at.since(changed) < SETTLING_TIME)
 }
@@ -172,7 +163,6 @@ pub enum WasRight {
 
 impl Refused<'_> {
     /// Returns true if the directory is seen to have counted the failure.
-    #[must_use]
     pub(crate) fn was_counted(&self) -> bool {
         let after = self.after;
         match (self.before, after.last_failure) {
@@ -184,7 +174,6 @@ impl Refused<'_> {
 
     /// Returns true if the failure may be among those that have locked the account. Where the counter is hidden, that goes
     /// for a former password, and for any that was sent while the account was open.
-    #[must_use]
     pub(crate) fn may_have_locked(&self) -> bool {
         let may_count =
             self.was_counted() || (self.after.failures.is_none() && (self.was_open() || self.is_former_password()));
@@ -193,7 +182,6 @@ impl Refused<'_> {
 
     /// Returns true if the password is taken for a wrong one that has helped to lock the account, although the lock hides
     /// that. Its timing alone is no proof: Alice may log in with her right password just after the Wi-Fi has locked her out.
-    #[must_use]
     pub(crate) fn has_helped_to_lock(&self) -> bool {
         let is_failure = if self.is_former_password() {
             self.was_open() || self.was_counted()
@@ -208,19 +196,16 @@ impl Refused<'_> {
     }
 
     /// Returns true if this is a former password: it was right until a change that the account shows.
-    #[must_use]
     pub(crate) fn is_former_password(&self) -> bool {
         matches!(self.was_right, WasRight::Yes(Some(version)) if version != self.after.password_version)
     }
 
     /// Returns the time that the directory has written for this failure, which measures its clock.
-    #[must_use]
     pub(crate) fn failed_at(&self) -> Option<DirectoryTime> {
         self.after.last_failure.filter(|last| self.before.is_some_and(|before| before.last_failure < Some(*last)))
     }
 
     /// Returns for how long the refusal makes the password wrong.
-    #[must_use]
     pub fn retention(&self) -> Retention {
         let after = self.after;
         if self.was_unchecked() {

@@ -57,7 +57,6 @@ pub struct Domain {
 
 impl Domain {
     /// Returns whether the controller with this name is the PDC emulator, if that is known and matters.
-    #[must_use]
     pub fn is_pdc_emulator(&self, controller: &str) -> Option<bool> {
         Some(policy::folded(self.pdc_emulator.as_ref()?) == policy::folded(controller))
     }
@@ -69,7 +68,6 @@ impl Domain {
 
 impl Directory {
     /// Returns a directory that shows everything, and of whose policies only the configured one is known.
-    #[must_use]
     pub fn new(kind: Kind, configured: Option<Lockout>) -> Self {
         Self {
             kind,
@@ -87,13 +85,11 @@ impl Directory {
         }
     }
 
-    #[must_use]
     pub fn has_hidden_policy(&self) -> bool {
         self.gaps.contains(&UnprotectedReason::HiddenPolicy)
     }
 
     /// Returns true for a read-only domain controller.
-    #[must_use]
     pub fn is_read_only(&self) -> bool {
         self.gaps.contains(&UnprotectedReason::ReadOnlyController)
     }
@@ -103,7 +99,6 @@ impl Directory {
     }
 
     /// Returns the strictest policy, which is for names whose account is not known.
-    #[must_use]
     pub fn policy(&self) -> Option<LockoutPolicy> {
         self.lockout.and_then(Lockout::policy)
     }

@@ -4,7 +4,6 @@ use super::directory_server_389;
 use super::kind::Kind;
 
 /// Returns what to do at the directory so that `reader` can read the state of accounts. Empty means anonymous.
-#[must_use]
 pub fn advice(kind: Kind, reader: &str) -> String {
     let rule = rule(kind, reader);
     match kind {
@@ -28,7 +27,6 @@ pub fn advice(kind: Kind, reader: &str) -> String {
 
 /// Returns what to do so that `reader` can read the policies. `is_default_missing` says that the default policy cannot
 /// be read either.
-#[must_use]
 pub fn policy_advice(kind: Kind, reader: &str, is_default_missing: bool) -> String {
     const COVER: &str = "write the strictest such policy as lockoutPolicy, with coversHidden: true";
     match kind {
@@ -45,7 +43,6 @@ pub fn policy_advice(kind: Kind, reader: &str, is_default_missing: bool) -> Stri
 }
 
 /// Returns the `aci` with which 389 DS shows the policy in `cn=config`.
-#[must_use]
 pub fn configuration_rule(reader: &str) -> String {
     aci(
         &[&["objectClass", directory_server_389::LOCAL_POLICIES], directory_server_389::POLICY_ATTRIBUTES].concat(),
@@ -62,7 +59,6 @@ fn aci(attributes: &[&str], reader: &str) -> String {
 }
 
 /// Returns the rule in the directory's own language: the value of `olcAccess` or `aci`, or a command.
-#[must_use]
 pub fn rule(kind: Kind, reader: &str) -> String {
     match kind {
         Kind::OpenLdap => {

@@ -19,7 +19,6 @@ pub struct GuessRate {
 }
 
 /// Returns the guesses in a day without the proxy, or `None` if the threshold is all that a guesser ever gets.
-#[must_use]
 pub fn at_directory(policy: &LockoutPolicy) -> Option<u64> {
     let threshold = u64::from(policy.max_failures);
     let fast = policy.lockout.map(|lock_time| in_a_day(threshold, lock_time));
@@ -28,7 +27,6 @@ pub fn at_directory(policy: &LockoutPolicy) -> Option<u64> {
 }
 
 /// Returns the guesses in a day through the soft lockout. `reserve` and `extra_guesses` are as configured.
-#[must_use]
 pub fn through_soft_lockout(policy: &LockoutPolicy, reserve: u32, extra_guesses: u32) -> GuessRate {
     let threshold = u64::from(policy.max_failures);
     let lock_time = policy.prevented_lock_time();

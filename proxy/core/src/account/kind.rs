@@ -13,7 +13,6 @@ pub enum Kind {
 
 impl Kind {
     /// Returns true if a new password leaves the failure counter as it is.
-    #[must_use]
     pub(crate) fn keeps_failures_after_change(self) -> bool {
         match self {
             Self::ActiveDirectory | Self::FreeIpa => true,
@@ -22,7 +21,6 @@ impl Kind {
     }
 
     /// Returns true if two changes of a password within one second show as one.
-    #[must_use]
     pub(crate) fn dates_changes_by_the_second(self) -> bool {
         match self {
             Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => true,
@@ -32,7 +30,6 @@ impl Kind {
 
     /// Returns true if the former password goes on working for a while after a change. Its failures are then not
     /// counted either, provided that the domain keeps a password history.
-    #[must_use]
     pub(crate) fn spares_former_password(self) -> bool {
         match self {
             Self::ActiveDirectory => true,
@@ -42,7 +39,6 @@ impl Kind {
 
     /// Returns true if a right password under a name that the directory does not take is refused like a wrong one, as with
     /// a foreign domain.
-    #[must_use]
     pub(crate) fn refuses_names_like_passwords(self) -> bool {
         match self {
             Self::ActiveDirectory => true,
@@ -51,7 +47,6 @@ impl Kind {
     }
 
     /// Returns true if the failures at all servers add up, but each shows only its own, as with `badPwdCount`.
-    #[must_use]
     pub fn counts_per_server(self) -> bool {
         match self {
             Self::ActiveDirectory => true,
@@ -60,7 +55,6 @@ impl Kind {
     }
 
     /// Returns true if a plugin counts a failure a moment after the answer.
-    #[must_use]
     pub(crate) fn counts_after_answering(self) -> bool {
         match self {
             Self::DirectoryServer389 | Self::FreeIpa => true,
@@ -70,7 +64,6 @@ impl Kind {
 
     /// Returns true if an entry has the time of each failure, and loses them all at an unlock. A consumer has them only
     /// once they have come back from its provider.
-    #[must_use]
     pub(crate) fn lists_failures(self) -> bool {
         match self {
             Self::OpenLdap => true,
@@ -79,7 +72,6 @@ impl Kind {
     }
 
     /// Returns true if a locked or barred account gets the answer to a wrong password.
-    #[must_use]
     pub(crate) fn hides_locks(self) -> bool {
         match self {
             Self::OpenLdap => true,
@@ -88,7 +80,6 @@ impl Kind {
     }
 
     /// Returns true if an entry that shows no change may leave its password to another service, as with `{SASL}`.
-    #[must_use]
     pub(crate) fn may_use_pass_through(self) -> bool {
         match self {
             Self::OpenLdap => true,

@@ -38,7 +38,6 @@ pub enum AccountPolicy {
 
 impl AccountPolicy {
     /// Returns `None` if the policy is unknown or locks nobody.
-    #[must_use]
     pub fn limits(self) -> Option<LockoutPolicy> {
         match self {
             Self::Own(lockout) | Self::Assumed(lockout) => lockout.policy(),
@@ -53,7 +52,6 @@ impl AccountPolicy {
     }
 
     /// Returns true if the directory is known never to lock the account by itself.
-    #[must_use]
     pub fn is_exempt(self) -> bool {
         matches!(self, Self::Exempt(_) | Self::Own(Lockout::Never))
     }
@@ -63,7 +61,6 @@ impl AccountPolicy {
 pub const TIMESTAMP_ROUNDING: Duration = Duration::from_millis(1500);
 
 impl Lockout {
-    #[must_use]
     pub fn policy(self) -> Option<LockoutPolicy> {
         match self {
             Self::Never => None,
@@ -72,13 +69,11 @@ impl Lockout {
     }
 
     /// Returns true if fewer failures lock an account than under `other`.
-    #[must_use]
     pub fn locks_before(self, other: Self) -> bool {
         self.policy().is_some_and(|own| other.policy().is_none_or(|other| own.max_failures < other.max_failures))
     }
 
     /// Merges the policies for several accounts into one that is safe for all of them.
-    #[must_use]
     pub fn strictest(self, other: Self) -> Self {
         let (Self::After(one), Self::After(two)) = (self, other) else {
             return if self == Self::Never { other } else { self };
@@ -97,26 +92,22 @@ impl LockoutPolicy {
     ///
     /// At a threshold of 3, a reserve of 2 would let one typing error spend the whole budget. So it shrinks until two
     /// passwords can be tried. It is at least 1, or the proxy itself would send the failure that locks.
-    #[must_use]
     pub fn reserve(&self, configured: u32) -> u32 {
         configured.min(self.max_failures.saturating_sub(2)).max(1)
     }
 
     /// Returns the threshold less the reserve in force: the number of failures from which passwords are held back.
-    #[must_use]
     pub fn budget(&self, configured_reserve: u32) -> u32 {
         self.max_failures.saturating_sub(self.reserve(configured_reserve))
     }
 
     /// Returns true if one more failure after so many locks the account.
-    #[must_use]
     pub fn would_lock(&self, failures: u32) -> bool {
         failures.saturating_add(1) >= self.max_failures
     }
 
     /// Returns for how long the limit on guessing stands in for a lock. That is a day at most: where only an administrator
     /// ends a lock, he would find none to end at the directory.
-    #[must_use]
     pub fn prevented_lock_time(&self) -> Duration {
         self.lockout.unwrap_or(Duration::MAX).min(Duration::from_secs(86_400))
     }

@@ -52,14 +52,12 @@ impl LoginName {
     }
 
     /// Returns the account that the directory takes for the owner of the name.
-    #[must_use]
     pub fn owner<'e>(&self, found: &'e [Entry]) -> Option<&'e Entry> {
         self.0.iter().find_map(|form| found.iter().find(|entry| form.fits(entry)))
     }
 
     /// Like [`Self::owner`], for entries that the directory has matched with [`Self::filter`]. Windows also ignores
     /// accents, so an entry that it has matched counts even if our own comparison fails.
-    #[must_use]
     pub fn owner_among_matches<'e>(&self, found: &'e [Entry]) -> Option<&'e Entry> {
         let is_whole = self.0.iter().all(|form| !matches!(form, NameForm::Path(_)));
         self.owner(found).or(found.first().filter(|_| is_whole))

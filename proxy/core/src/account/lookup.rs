@@ -22,7 +22,6 @@ const MAX_MATCHES: u32 = 50;
 
 impl Lookup {
     /// Returns `None` if no account of this directory can have the name.
-    #[must_use]
     pub fn of(name: &[u8], directory: &Directory) -> Option<Self> {
         let domain = &directory.domain;
         let entry = |base: &str| Some(Self::Entry(entry_search(base, directory)));
@@ -57,7 +56,6 @@ impl Lookup {
 }
 
 /// Returns the search for the account with this DN. It finds no entry that is no account.
-#[must_use]
 pub fn entry_search(dn: &str, directory: &Directory) -> Search {
     let real = free_ipa::real_dn(dn).filter(|_| directory.kind == Kind::FreeIpa);
     let search = Search::of_entry(real.as_deref().unwrap_or(dn), &read::attributes(directory.kind));
@@ -66,7 +64,6 @@ pub fn entry_search(dn: &str, directory: &Directory) -> Search {
 
 /// Returns true for an entry of FreeIPA's compat tree. Binds as it count at the real account, which [`entry_search`]
 /// finds by this DN.
-#[must_use]
 pub fn is_compat_entry(entry: &Entry, directory: &Directory) -> bool {
     directory.kind == Kind::FreeIpa && free_ipa::real_dn(&entry.dn).is_some()
 }
@@ -75,7 +72,6 @@ pub fn is_compat_entry(entry: &Entry, directory: &Directory) -> bool {
 ///
 /// For a base such as `cn=admin`, which is in no naming context and names no domain to refer to, it answers result 1
 /// with ERROR_DS_MISSING_SUPREF. Any other result 1 may be a fault, and the account may well exist.
-#[must_use]
 pub fn search_code(code: u32, diagnostic: &[u8]) -> u32 {
     if code == code::OPERATIONS_ERROR && diagnostic.starts_with(b"000020D6") { code::NO_SUCH_OBJECT } else { code }
 }

@@ -38,13 +38,11 @@ pub struct Person {
 
 impl Person {
     /// Returns the full name, or else the login.
-    #[must_use]
     pub fn name(&self) -> &str {
         self.display_name.as_deref().unwrap_or(&self.login)
     }
 
     /// Returns the login, unless [`Self::name`] says the same.
-    #[must_use]
     pub fn other_login(&self) -> Option<&str> {
         (self.name() != self.login).then_some(&self.login)
     }
@@ -80,7 +78,6 @@ impl From<&config::People> for People {
 
 impl People {
     /// Returns the searches for people whose login, mail address or name is one of `spellings`.
-    #[must_use]
     pub fn called(&self, spellings: &[String], directory: &Directory) -> Vec<Search> {
         let named = self.in_any_name(spellings, Filter::equals);
         if spellings.iter().any(|name| is_computer(name)) {
@@ -90,7 +87,6 @@ impl People {
     }
 
     /// Returns the searches for people whose names contain all of `words`, each in one of its spellings.
-    #[must_use]
     pub fn with_parts(&self, words: &[Vec<String>], directory: &Directory) -> Vec<Search> {
         self.persons(directory, words.iter().map(|spellings| self.in_any_name(spellings, Filter::contains)))
     }
@@ -99,7 +95,6 @@ impl People {
     ///
     /// Directories keep the mark of a lock that is over until the next login. Such marks can fill an answer, so recent
     /// ones get a search of their own.
-    #[must_use]
     pub fn locked(&self, directory: &Directory, now: DirectoryTime) -> Vec<Search> {
         let longest = directory.policies.longest_lock().filter(|_| !directory.has_hidden_policy());
         let since = now.before(longest.unwrap_or_default().saturating_add(LOCK_MARGIN));
@@ -123,7 +118,6 @@ impl People {
     }
 
     /// Returns the search for the owner of a bind name, or `None` if it is not one of this directory.
-    #[must_use]
     pub fn owner_of(&self, name: &str, directory: &Directory) -> Option<OwnerSearch> {
         let (mut searches, name) = match Lookup::of(name.as_bytes(), directory)? {
             Lookup::Entry(search) => (vec![search], None),
@@ -136,7 +130,6 @@ impl People {
     }
 
     /// Returns the owner of an entry.
-    #[must_use]
     pub fn person(&self, entry: &Entry) -> Person {
         let text = |attribute: &String| entry.text(attribute).map(str::to_owned);
         Person {
@@ -192,7 +185,6 @@ pub struct OwnerSearch {
 }
 
 impl OwnerSearch {
-    #[must_use]
     pub fn owner<'e>(&self, found: &'e [Entry]) -> Option<&'e Entry> {
         match &self.name {
             Some(name) => name.owner(found),
@@ -202,7 +194,6 @@ impl OwnerSearch {
 }
 
 /// Returns the names with which clients may bind as the account of an entry. The DN is the first.
-#[must_use]
 pub fn bind_names(entry: &Entry, directory: &Directory) -> Vec<String> {
     let mut names = vec![entry.dn.clone()];
     if directory.kind == Kind::ActiveDirectory {
@@ -213,14 +204,12 @@ pub fn bind_names(entry: &Entry, directory: &Directory) -> Vec<String> {
 }
 
 /// Returns true for the login of a computer, as in `ALICE-PC$`.
-#[must_use]
 pub fn is_computer(login: &str) -> bool {
     login.ends_with('$')
 }
 
 /// Returns the part of a bind name that is most likely the login, as in `alice` for `uid=alice,dc=corp`,
 /// `CORP\alice` and `alice@corp.example`.
-#[must_use]
 pub fn login_of(name: &str) -> Cow<'_, str> {
     if let Some((_, rest)) = name.split_once('=').filter(|_| is_dn(name)) {
         return first_value(rest.trim_start()).into();

@@ -89,31 +89,26 @@ impl Policies {
     }
 
     /// Returns true if the directory was asked for the policy with this DN.
-    #[must_use]
     pub fn has(&self, dn: &str) -> bool {
         self.named.contains_key(&folded(dn))
     }
 
     /// Returns true if accounts that name no policy are known to lock no sooner than the strictest one says.
-    #[must_use]
     pub fn covers_default_policy(&self) -> bool {
         self.configured.is_some() || self.default_policy != DefaultPolicy::Unread
     }
 
     /// Returns true if accounts that name no policy get the strictest, because it is not known which is theirs.
-    #[must_use]
     pub fn is_ambiguous(&self) -> bool {
         self.configured.is_none() && self.default_policy == DefaultPolicy::OneOfSeveral
     }
 
     /// Returns the policy with this DN, if it could be read.
-    #[must_use]
     pub fn get(&self, dn: &str) -> Option<PasswordPolicy> {
         *self.named.get(&folded(dn))?
     }
 
     /// Returns true if an account under the policy with this DN is known to lock no sooner than the proxy expects.
-    #[must_use]
     pub fn covers(&self, dn: &str) -> bool {
         self.get(dn).is_some() || self.configured_covers_hidden
     }

@@ -82,13 +82,11 @@ pub enum PolicyDiscoveryQuery {
 }
 
 /// Returns true for the rootDSE of Active Directory Lightweight Directory Services.
-#[must_use]
 pub fn is_lightweight(root: &Entry) -> bool {
     root.has_value("supportedCapabilities", LIGHTWEIGHT)
 }
 
 /// Recognises the directory by its rootDSE. Returns `None` if it is none whose accounts can be read.
-#[must_use]
 pub fn begin(root: &Entry, configured: &Configured, answered_at: DirectoryTime) -> Option<Directory> {
     let kind = kind(root)?;
     let mut directory = Directory {
@@ -112,7 +110,6 @@ pub fn begin(root: &Entry, configured: &Configured, answered_at: DirectoryTime) 
 }
 
 /// Recognises a directory by its rootDSE.
-#[must_use]
 pub fn kind(root: &Entry) -> Option<Kind> {
     if root.has_value("supportedCapabilities", ACTIVE_DIRECTORY) {
         Some(Kind::ActiveDirectory)
@@ -134,7 +131,6 @@ fn has_no_base(root: &Entry, configured: &Configured) -> bool {
 }
 
 /// Returns the first searches for this kind of directory, in the order in which [`learn`] needs their answers.
-#[must_use]
 pub fn questions(directory: &Directory, root: &Entry) -> Vec<(PolicyDiscoveryQuery, Search)> {
     let mut questions = Vec::new();
     let mut ask = |question, searches: Vec<Search>| questions.extend(searches.into_iter().map(|it| (question, it)));
@@ -267,7 +263,6 @@ fn learn_domain(directory: &mut Directory, entry: &Entry) {
 }
 
 /// Returns the searches for the policies that accounts can name. They often stand outside of the configured bases.
-#[must_use]
 pub fn policies(directory: &Directory, root: &Entry) -> Vec<Search> {
     let classes: &[&str] = match directory.kind {
         _ if directory.policies.ignores_references => return Vec::new(),
@@ -284,7 +279,6 @@ pub fn policies(directory: &Directory, root: &Entry) -> Vec<Search> {
 
 /// Returns the searches for entries that name a policy, each in its only attribute. They find the policies that the
 /// reader account cannot list, but may have to look at every entry.
-#[must_use]
 pub fn references(directory: &Directory) -> Vec<Search> {
     let attribute = match directory.kind {
         _ if directory.policies.ignores_references => return Vec::new(),
@@ -297,7 +291,6 @@ pub fn references(directory: &Directory) -> Vec<Search> {
 }
 
 /// Returns the search for the settings of OpenLDAP that name the default policy, each in its only attribute.
-#[must_use]
 pub fn default_policy_search(directory: &Directory) -> Option<Search> {
     const DEFAULT: &str = "olcPPolicyDefault";
     let searches = below(&["cn=config".to_owned()], &Filter::present(DEFAULT), &[DEFAULT], MAX_POLICIES);
@@ -329,7 +322,6 @@ pub fn update_strictest_policy(directory: &mut Directory) {
 }
 
 /// Returns the searches for some accounts, to find out what can be read of them.
-#[must_use]
 pub fn samples(directory: &Directory, size: u32) -> Vec<Search> {
     let accounts = read::usual_accounts(directory.kind);
     let filter = match directory.kind {

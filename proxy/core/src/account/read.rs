@@ -22,7 +22,6 @@ pub struct Reading {
 }
 
 /// Returns the attributes to ask for. None of them is a password.
-#[must_use]
 pub fn attributes(kind: Kind) -> Vec<&'static str> {
     match kind {
         Kind::OpenLdap => [&["objectClass"], openldap::STATE_ATTRIBUTES].concat(),
@@ -36,7 +35,6 @@ pub fn attributes(kind: Kind) -> Vec<&'static str> {
 
 /// Matches accounts. The reader account cannot see which entries have a password, so this goes by the usual classes,
 /// and by the traces that a password leaves in any other entry.
-#[must_use]
 pub fn accounts(kind: Kind) -> Filter {
     let traces: &[&str] = match kind {
         Kind::OpenLdap => &["pwdChangedTime", "pwdFailureTime"],
@@ -55,14 +53,12 @@ pub(super) fn usual_accounts(kind: Kind) -> Filter {
 }
 
 /// Returns true for a policy of OpenLDAP, whose entry often has the class `person`.
-#[must_use]
 pub fn is_policy(entry: &Entry) -> bool {
     entry.has_value("objectClass", "pwdPolicy")
 }
 
 /// Returns the attributes whose absence means something. Without `pwdFailureTime` an account has no failures, unless
 /// the attribute is only hidden, so for these we have to find out which it is.
-#[must_use]
 pub fn watched(directory: &Directory) -> Vec<&'static str> {
     let policies = &directory.policies;
     let matters = |attribute: &&str| match *attribute {
@@ -83,7 +79,6 @@ pub fn watched(directory: &Directory) -> Vec<&'static str> {
 
 /// Narrows `filter` to the entries in which nothing is hidden, so that one search is enough for them. Returns `None` if
 /// no filter can tell.
-#[must_use]
 pub fn fully_visible(filter: &Filter, directory: &Directory) -> Option<Filter> {
     let is_visible = |attribute: &&str| {
         if directory.shown.contains(attribute) {
@@ -97,21 +92,18 @@ pub fn fully_visible(filter: &Filter, directory: &Directory) -> Option<Filter> {
 }
 
 /// Returns the attributes that belong into [`Directory::shown`] now.
-#[must_use]
 pub fn newly_shown_attributes(entry: &Entry, directory: &Directory) -> Vec<&'static str> {
     let all = watched(directory).into_iter().chain([active_directory::FAILURE_COUNTER]);
     all.filter(|attribute| !directory.shown.contains(attribute) && !entry.values(attribute).is_empty()).collect()
 }
 
 /// Returns the DN of the policy that an entry names, if the directory was not asked for it yet.
-#[must_use]
 pub fn unread_policy_dn<'e>(entry: &'e Entry, directory: &Directory) -> Option<&'e str> {
     let policies = &directory.policies;
     entry.text(reference(directory.kind)).filter(|dn| !policies.ignores_references && !policies.has(dn))
 }
 
 /// Returns the attribute in which an entry names its policy.
-#[must_use]
 pub fn reference(kind: Kind) -> &'static str {
     match kind {
         Kind::OpenLdap => openldap::POLICY_REFERENCE,
@@ -122,7 +114,6 @@ pub fn reference(kind: Kind) -> &'static str {
 }
 
 /// Returns the attributes of a policy that an entry can name.
-#[must_use]
 pub fn policy_attributes(kind: Kind) -> &'static [&'static str] {
     match kind {
         Kind::OpenLdap => openldap::POLICY_ATTRIBUTES,
@@ -132,13 +123,11 @@ pub fn policy_attributes(kind: Kind) -> &'static [&'static str] {
     }
 }
 
-#[must_use]
 pub fn policy_search(dn: &str, kind: Kind) -> Search {
     Search::of_entry(dn, policy_attributes(kind))
 }
 
 /// Reads a policy in which nothing is hidden.
-#[must_use]
 pub fn policy(entry: &Entry, kind: Kind) -> Option<PasswordPolicy> {
     match kind {
         Kind::OpenLdap => Some(openldap::policy(entry)),

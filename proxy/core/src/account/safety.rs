@@ -15,7 +15,6 @@ pub struct TtlRange {
 
 /// Calculates the effect of one device that keeps sending an old password. `ttls` is `None` if failures are
 /// remembered until the account changes.
-#[must_use]
 pub fn of(lockout: Lockout, ttls: Option<TtlRange>) -> Safety {
     let Lockout::After(policy) = lockout else { return Safety::NoLockout };
     let max_failures = policy.max_failures;

@@ -140,7 +140,6 @@ pub enum Lock {
 
 impl AccountState {
     /// Returns true if a change of the password would change [`Self::password_version`].
-    #[must_use]
     pub(crate) fn shows_changes(&self) -> bool {
         match self.changed {
             PasswordChange::Password(_) | PasswordChange::Entry(_) => true,
@@ -152,7 +151,6 @@ impl AccountState {
 
 impl AccountId {
     /// Creates the ID from the value that the directory uses.
-    #[must_use]
     pub(super) fn of(value: &[u8]) -> Self {
         Self(first(&blake3::hash(value)))
     }
@@ -182,13 +180,11 @@ impl PasswordVersion {
         Self(NonZeroU64::new(u64::from_le_bytes(first(&hasher.finalize()))).unwrap_or(NonZeroU64::MAX))
     }
 
-    #[must_use]
     pub fn bits(self) -> u64 {
         self.0.get()
     }
 
     /// Returns `None` for 0, which stands for an unknown state.
-    #[must_use]
     pub fn from_bits(bits: u64) -> Option<Self> {
         NonZeroU64::new(bits).map(Self)
     }
@@ -199,7 +195,6 @@ fn first<const N: usize>(hash: &blake3::Hash) -> [u8; N] {
 }
 
 impl PasswordChange {
-    #[must_use]
     pub fn time(self) -> Option<DirectoryTime> {
         match self {
             Self::Never | Self::Hidden => None,
@@ -210,7 +205,6 @@ impl PasswordChange {
 
 impl Lock {
     /// Returns whether the directory is known to refuse every password.
-    #[must_use]
     pub fn is_in_force(self) -> bool {
         match self {
             Self::Open | Self::Over | Self::Hidden => false,

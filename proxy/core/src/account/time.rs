@@ -10,39 +10,32 @@ pub struct DirectoryTime(pub i64);
 const SECONDS_1601_TO_1970: i64 = 11_644_473_600;
 
 impl DirectoryTime {
-    #[must_use]
     pub fn of_unix(since_1970: Duration) -> Self {
         Self(i64::try_from(since_1970.as_micros()).unwrap_or(i64::MAX))
     }
 
-    #[must_use]
     pub fn from_unix_seconds(seconds: i64) -> Self {
         Self(seconds.saturating_mul(1_000_000))
     }
 
-    #[must_use]
     pub fn unix_seconds(self) -> i64 {
         self.0.div_euclid(1_000_000)
     }
 
     /// Returns the time since `earlier`, or zero if it is in the future.
-    #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_micros(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))
     }
 
-    #[must_use]
     pub fn after(self, duration: Duration) -> Self {
         Self(self.0.saturating_add(i64::try_from(duration.as_micros()).unwrap_or(i64::MAX)))
     }
 
-    #[must_use]
     pub fn before(self, duration: Duration) -> Self {
         Self(self.0.saturating_sub(i64::try_from(duration.as_micros()).unwrap_or(i64::MAX)))
     }
 
     /// Writes a GeneralizedTime. A time that it cannot hold becomes 1970.
-    #[must_use]
     pub(crate) fn generalized(self) -> String {
         let at = time::OffsetDateTime::from_unix_timestamp(self.unix_seconds().max(0));
         let at = at.unwrap_or(time::OffsetDateTime::UNIX_EPOCH);
@@ -51,13 +44,11 @@ impl DirectoryTime {
     }
 
     /// Writes a time of Active Directory.
-    #[must_use]
     pub(crate) fn file_time(self) -> i64 {
         self.0.saturating_add(SECONDS_1601_TO_1970 * 1_000_000).saturating_mul(10).max(1)
     }
 
     /// Parses a GeneralizedTime in UTC with seconds (RFC 4517 section 3.3.13), as in `20261217185925.123456Z`.
-    #[must_use]
     pub(crate) fn from_generalized(text: &str) -> Option<Self> {
         let (whole, fraction) = match text.strip_suffix('Z')?.split_once('.') {
             Some((whole, fraction)) => (whole, fraction),
@@ -76,7 +67,6 @@ impl DirectoryTime {
     }
 
     /// Parses a time of Active Directory, in units of 100 ns since 1601. Zero means "never".
-    #[must_use]
     pub(crate) fn from_file_time(text: &str) -> Option<Self> {
         let units: i64 = text.parse().ok().filter(|units| *units > 0)?;
         Some(Self(units / 10 - SECONDS_1601_TO_1970 * 1_000_000))

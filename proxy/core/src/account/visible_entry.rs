@@ -34,13 +34,11 @@ pub(super) fn searchable(attribute: &str) -> Filter {
 }
 
 /// Returns those of `attributes` for which the entry shows no value.
-#[must_use]
 pub fn missing(entry: &Entry, attributes: &[&'static str]) -> Vec<&'static str> {
     attributes.iter().copied().filter(|attribute| entry.values(attribute).is_empty()).collect()
 }
 
 /// Returns the search that finds the entry only if it really has none of `attributes`.
-#[must_use]
 pub fn proof_of_absence(entry: &Entry, attributes: &[&str]) -> Search {
     let filter = Filter::all(attributes.iter().map(|attribute| !Filter::present(attribute)));
     Search { filter, ..Search::of_entry(&entry.dn, &["objectClass"]) }

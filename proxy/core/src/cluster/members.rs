@@ -16,7 +16,6 @@ pub struct Beat(pub u64);
 
 impl Beat {
     /// Returns the number of beats since `earlier`.
-    #[must_use]
     pub fn since(self, earlier: Self) -> u64 {
         self.0.saturating_sub(earlier.0)
     }
@@ -57,7 +56,6 @@ pub struct Member {
 }
 
 impl Member {
-    #[must_use]
     pub fn state(&self) -> State {
         match self.phase {
             MemberPhase::Leaving => State::Left,
@@ -69,20 +67,17 @@ impl Member {
     }
 
     /// Returns the connection for facts and questions, if there is one and the member can use hashes of this node.
-    #[must_use]
     pub fn channel(&self, mine: &KeyIds) -> Option<LinkId> {
         self.dialled.filter(|_| share_a_key(mine, &self.keys))
     }
 
     /// Returns the connection to a member that may own names: one that serves and answers.
-    #[must_use]
     pub(crate) fn owner_channel(&self, mine: &KeyIds) -> Option<LinkId> {
         self.channel(mine).filter(|_| self.phase == MemberPhase::Joined && !self.unresponsive)
     }
 }
 
 /// Returns whether two members can use each other's facts.
-#[must_use]
 pub(crate) fn share_a_key(one: &KeyIds, other: &KeyIds) -> bool {
     one.accepts(other.current) || other.previous.is_some_and(|key| one.accepts(key))
 }
@@ -156,7 +151,6 @@ impl Members {
     }
 
     /// Returns the member at the other end of a connection.
-    #[must_use]
     pub fn at(&self, link: LinkId) -> Option<&Member> {
         self.by_node.get(self.links.get(&link)?)
     }
@@ -165,7 +159,6 @@ impl Members {
         self.by_node.get_mut(self.links.get(&link)?)
     }
 
-    #[must_use]
     pub fn get(&self, node: NodeId) -> Option<&Member> {
         self.by_node.get(&node)
     }
@@ -178,12 +171,10 @@ impl Members {
         self.by_node.values()
     }
 
-    #[must_use]
     pub(crate) fn all_links(&self) -> Vec<LinkId> {
         self.links.keys().copied().collect()
     }
 
-    #[must_use]
     pub(crate) fn dialled_links(&self) -> Vec<LinkId> {
         self.iter().filter_map(|member| member.dialled).collect()
     }

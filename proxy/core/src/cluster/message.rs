@@ -42,7 +42,6 @@ pub struct KeyIds {
 
 impl KeyIds {
     /// Returns whether entries hashed with `key` are usable here.
-    #[must_use]
     pub fn accepts(&self, key: KeyId) -> bool {
         self.current == key || self.previous == Some(key)
     }

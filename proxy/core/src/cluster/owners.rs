@@ -36,7 +36,6 @@ pub struct Shared {
 impl Owners {
     /// Returns the view of the node `myself`. `with_previous_key` says that a member does not have the current one of `keys`
     /// yet.
-    #[must_use]
     pub fn new(
         myself: NodeId,
         others: impl IntoIterator<Item = NodeId>,
@@ -46,7 +45,6 @@ impl Owners {
         Self { myself, others: others.into_iter().collect(), keys, with_previous_key, all_members_limit_logins: true }
     }
 
-    #[must_use]
     pub fn owner_of(&self, credential: &Credential) -> Owner {
         let name = self.shared(credential).name;
         let mut best = (score(self.myself, &name), self.myself);
@@ -57,19 +55,16 @@ impl Owners {
     }
 
     /// Returns the number of members that may own names, with this one.
-    #[must_use]
     pub fn count(&self) -> u32 {
         u32::try_from(self.others.len() + 1).unwrap_or(u32::MAX)
     }
 
     /// Returns whether another member may own names.
-    #[must_use]
     pub fn has(&self, node: NodeId) -> bool {
         self.others.contains(&node)
     }
 
     /// Returns the attempt as it is sent to other members.
-    #[must_use]
     pub fn shared(&self, credential: &Credential) -> Shared {
         // The cache hashes with the key that all members have ([`crate::store::Hasher::set_hash_with_previous_key`]).
         let key = self.keys.previous.filter(|_| self.with_previous_key).unwrap_or(self.keys.current);

@@ -33,7 +33,6 @@ pub enum AccountLock {
 
 impl AccountLock {
     /// Returns the name and the password whose lease is this lock.
-    #[must_use]
     pub fn login(self) -> (Vec<u8>, Vec<u8>) {
         let (record_key, password) = match self {
             Self::Budget(record_key) => (record_key, BUDGET_PASSWORD.to_vec()),
@@ -46,13 +45,11 @@ impl AccountLock {
 /// Returns the bytes to hash for a client's password. They differ from it only if the client has sent the made-up name
 /// and password of a lock: its bind would otherwise hold that lock, and its failure would be cached for it.
 #[inline]
-#[must_use]
 pub fn escape_lock_password<'p>(name: &[u8], password: &'p [u8]) -> &'p [u8] {
     if password == BUDGET_PASSWORD && name.contains(&0) { b"\0turn" } else { password }
 }
 
 /// Returns how long a member must wait for its time slice. `own` is its position among `all` members.
-#[must_use]
 pub fn time_until_own_slice(own: u64, all: u64, now: Tick) -> Duration {
     let slice = SLICE.as_millis() as u64;
     let (round, at) = (slice * all, now.0 % (slice * all));

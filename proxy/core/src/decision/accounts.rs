@@ -40,7 +40,6 @@ pub enum Found {
 }
 
 impl Read {
-    #[must_use]
     pub fn state(&self) -> Option<&AccountState> {
         match &self.found {
             Found::Account(state) => Some(state),
@@ -58,7 +57,6 @@ impl Read {
     }
 
     /// Returns the lockout policy that the proxy applies to the account, or `None` if it is unknown or locks nobody.
-    #[must_use]
     pub(super) fn policy(&self) -> Option<LockoutPolicy> {
         match self.state().map(|state| state.policy) {
             Some(AccountPolicy::Own(lockout) | AccountPolicy::Assumed(lockout)) => lockout.policy(),
@@ -155,13 +153,11 @@ impl Accounts {
     }
 
     /// Returns the account that has this name, if it was read before.
-    #[must_use]
     pub fn id(&self, name: &NameKey) -> Option<AccountId> {
         self.last_read(name)?.account
     }
 
     /// Returns the record by which the binds of this name are judged while its account cannot be read.
-    #[must_use]
     pub fn record_key_without_read<W>(&self, cache: &BindCache<W>, name: NameKey) -> RecordKey {
         cache.record_key_of(name).or_else(|| self.id(&name).map(RecordKey::Account)).unwrap_or(RecordKey::Name(name))
     }
@@ -174,7 +170,6 @@ impl Accounts {
     /// Returns the threshold of the name's account if that was read, and else the `usual` one. It is `None` if the account is
     /// never locked, or if only a late read has kept its threshold unknown: the usual one is the strictest of the
     /// directory, and would report lockouts that the account's own policy does not have.
-    #[must_use]
     pub fn threshold(&self, name: &NameKey, usual: u32) -> Option<u32> {
         match self.cached.get().and_then(|_| self.last_read(name)) {
             Some(LastRead { account: Some(_), threshold, .. }) => threshold.failures(),
@@ -254,7 +249,6 @@ impl Accounts {
     }
 
     /// Returns the names under which clients have lately tried these accounts.
-    #[must_use]
     pub fn names_of(&self, accounts: &[AccountId]) -> Vec<(AccountId, NameKey)> {
         if accounts.is_empty() {
             return Vec::new();

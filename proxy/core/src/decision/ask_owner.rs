@@ -72,7 +72,6 @@ pub enum OwnerAnswer {
 
 impl AskOwner {
     /// Starts an attempt that ends after `limit`. The first step is [`AskOwnerStep::Ask`].
-    #[must_use]
     pub fn new(strict: bool, now: ProcessTick, limit: Duration) -> Self {
         let give_up_at = now.after(limit);
         let mut attempt = Self { strict, give_up_at, first_reply_by: now, told_to_wait: false, one_was_silent: false };
@@ -87,7 +86,6 @@ impl AskOwner {
     }
 
     /// Returns the time at which [`Self::late`] must be called.
-    #[must_use]
     pub fn due(&self) -> ProcessTick {
         if self.told_to_wait { self.give_up_at } else { self.first_reply_by.min(self.give_up_at) }
     }

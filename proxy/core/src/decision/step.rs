@@ -69,7 +69,6 @@ pub struct Request<'a> {
 }
 
 impl<'a> Request<'a> {
-    #[must_use]
     pub fn without_controls(name: &'a [u8], password: &'a [u8]) -> Self {
         Self { version: LdapVersion::V3, name, password, secret: password }
     }

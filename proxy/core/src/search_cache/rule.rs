@@ -76,7 +76,6 @@ pub struct Rule {
 
 impl Rule {
     /// Returns `None` for a rule that the loader of the configuration refuses.
-    #[must_use]
     pub fn new(config: &SearchRule) -> Option<Self> {
         let folded = |name: &String| {
             (name != SearchRule::ANONYMOUS).then(|| FoldedName::new(name.as_bytes()).as_bytes().to_vec())
@@ -91,7 +90,6 @@ impl Rule {
     }
 
     /// Returns why the rule does not take a search, or `None` if it does.
-    #[must_use]
     pub fn explain(&self, identity: Identity<'_>, request: &SearchRequest<'_>) -> Option<Mismatch> {
         self.mismatch(&ParsedSearch::new(identity, request))
     }

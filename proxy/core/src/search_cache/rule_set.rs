@@ -33,7 +33,6 @@ pub struct RuleSet {
 
 impl RuleSet {
     /// Returns `None` if there is no rule.
-    #[must_use]
     pub fn new(config: &config::SearchCache, keys: &Keys) -> Option<Self> {
         let rules = config.rules.iter().take(config::SearchCache::MAX_RULES).map(Rule::new);
         let rules = rules.collect::<Option<Vec<_>>>().filter(|rules| !rules.is_empty())?;
@@ -109,7 +108,6 @@ impl RuleSet {
 
 /// Returns false for a search whose controls tie it to a connection or are unknown, and for one whose filter tests a
 /// secret attribute.
-#[must_use]
 pub fn may_be_kept(request: &SearchRequest<'_>) -> bool {
     request
         .controls
@@ -120,7 +118,6 @@ pub fn may_be_kept(request: &SearchRequest<'_>) -> bool {
 }
 
 /// Returns true if a write outside `dependsOn` may change the answer: joining a group changes the user's `memberOf`.
-#[must_use]
 pub fn depends_on_everything(request: &SearchRequest<'_>) -> bool {
     /// Paging and ManageDsaIT. Other controls may carry a filter, or lead to other entries.
     const PLAIN_CONTROLS: [&[u8]; 2] = [oid::PAGED_RESULTS, b"2.16.840.1.113730.3.4.2"];

@@ -101,7 +101,6 @@ impl ChangeScope {
 
 impl Change {
     /// Returns a change that can take the place of any others up to `until`.
-    #[must_use]
     pub fn of_everything(until: Tick) -> Self {
         Self { rule_set: RuleSetId::default(), scope: ChangeScope::WRITTEN_ANYWHERE, until }
     }

@@ -14,13 +14,11 @@ pub const MAX_DAYS: usize = 31;
 pub struct Day(pub u32);
 
 impl Day {
-    #[must_use]
     pub fn of_unix(seconds: u64) -> Self {
         Self(u32::try_from(seconds / 86_400).unwrap_or(u32::MAX))
     }
 
     /// Returns the first of `days` days, of which this is the last.
-    #[must_use]
     pub fn first_of(self, days: u32) -> Self {
         Self(self.0.saturating_sub(days.saturating_sub(1)))
     }

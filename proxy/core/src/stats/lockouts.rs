@@ -65,7 +65,6 @@ impl Default for Lockouts {
 }
 
 /// Returns the time for which an account stays locked.
-#[must_use]
 pub fn duration(policy: &LockoutPolicy) -> Duration {
     policy.lockout.unwrap_or(UNLOCKED_WITHIN)
 }

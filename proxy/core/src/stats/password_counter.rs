@@ -15,12 +15,10 @@ impl PasswordCounter {
     pub const NONE: Self = Self([0; _]);
 
     #[inline]
-    #[must_use]
     pub fn one(digest: &Digest) -> Self {
         Self(array::from_fn(|word| 1 << (digest.0[word] % 64)))
     }
 
-    #[must_use]
     pub fn and(self, Self(others): Self) -> Self {
         Self(array::from_fn(|word| self.0[word] | others[word]))
     }
@@ -37,7 +35,6 @@ impl PasswordCounter {
 
     /// Estimates the number of passwords that so many `binds` have brought (linear counting). It is never too high for up
     /// to 7, and at most 300.
-    #[must_use]
     pub fn number(self, binds: u64) -> u32 {
         let free = self.0.into_iter().map(u64::count_zeros).fold(64, u32::min);
         let estimate = (64.0 * (64.0 / f64::from(free).max(0.6)).ln()).round() as u32;

@@ -14,13 +14,11 @@ use crate::time::Tick;
 
 impl<W> BindCache<W> {
     /// Returns the record of an account. It is empty if nothing is known.
-    #[must_use]
     pub fn record(&self, record_key: RecordKey) -> Arc<Record> {
         self.records.read().get(record_key).cloned().unwrap_or_default()
     }
 
     /// Returns the record of the account that this name is known to belong to, or else that of the name itself.
-    #[must_use]
     pub fn record_of(&self, credential: &Credential) -> Option<(RecordKey, Arc<Record>)> {
         let records = self.records.read();
         let found = credential.name_keys().all().find_map(|name| records.of_name(name));
@@ -51,7 +49,6 @@ impl<W> BindCache<W> {
 
     /// Returns the last flush of this account or name, or write to it through a member. The failures before it make no
     /// password wrong, also those that reach this member later. They go on counting.
-    #[must_use]
     pub fn record_purged_at(&self, record_key: RecordKey, record: &Record) -> Option<Tick> {
         let of_names = match record_key {
             RecordKey::Account(_) => record.names().filter_map(|name| self.shards.flushed_at(&name)).max(),
@@ -86,20 +83,17 @@ impl<W> BindCache<W> {
 
     /// Returns an answer that a directory has really given to a wrong password: the latest one for this name, or else
     /// one that may be shown to any name.
-    #[must_use]
     pub(crate) fn usual_refusal(&self, name: &NameKey) -> Option<Arc<Verdict>> {
         let latest = self.shards.lock(name).entries.latest_answer(name);
         latest.or_else(|| self.verdicts.lock().find(|verdict| self.classify(verdict) == VerdictClass::WrongPassword))
     }
 
     /// Returns false for an answer with code 49 that no rule knows.
-    #[must_use]
     pub fn has_rule_for(&self, verdict: &Verdict) -> bool {
         self.policy.load().rules.has_rule_for(verdict)
     }
 
     /// Returns what an answer says about the password.
-    #[must_use]
     pub(crate) fn classify(&self, verdict: &Verdict) -> VerdictClass {
         self.policy.load().rules.classify(verdict)
     }

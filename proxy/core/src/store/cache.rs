@@ -57,7 +57,6 @@ pub struct BindCache<W> {
 impl<W> BindCache<W> {
     /// Creates an empty store for at most `max_entries` failed binds. With 0 it stores nothing, but identical attempts
     /// still wait for each other.
-    #[must_use]
     pub fn new(max_entries: u32, policy: StorePolicy) -> Self {
         let shards = Shards::new(max_entries);
         let guess_queues = GuessQueues::new(shards.count());
@@ -158,7 +157,6 @@ impl<W> BindCache<W> {
     }
 
     /// Returns the failure of this password if it is tied to a state of the account.
-    #[must_use]
     pub fn remembered(&self, credential: &Credential, now: Tick) -> Option<CachedFailure> {
         let ttls = self.policy.load().ttls();
         let fact = credential
@@ -195,7 +193,6 @@ impl<W> BindCache<W> {
     }
 
     /// Returns true if this password was right, has failed once, and may now be tried again.
-    #[must_use]
     pub(crate) fn is_second_try(&self, credential: &Credential, now: Tick) -> bool {
         let max_ttl = self.policy.load().max_ttl;
         let stored = credential
@@ -206,7 +203,6 @@ impl<W> BindCache<W> {
 
     /// Returns true if the name was flushed lately, and no password has failed since. The next password then passes
     /// even if it is sprayed.
-    #[must_use]
     pub fn has_unused_flush(&self, name: &NameKey, now: Tick) -> bool {
         let since = self.shards.flushed_at(name).map(|flushed| now.since(flushed));
         since.is_some_and(|since| since < FLUSH_ATTEMPT_LIFETIME && self.attempts_within(name, Some(since), now) == 0)
@@ -214,7 +210,6 @@ impl<W> BindCache<W> {
 
     /// Returns how many failures of this name the members sent to a directory within `window`, as far as they are
     /// remembered. Repetitions in shadow mode do not count.
-    #[must_use]
     pub fn attempts_within(&self, name: &NameKey, window: Option<Duration>, now: Tick) -> u32 {
         let ttls = self.policy.load().ttls();
         self.shards.lock(name).entries.attempts_within(name, window, &ttls, now)
@@ -229,19 +224,16 @@ impl<W> BindCache<W> {
     }
 
     /// Returns how often something was removed to make room, in the records of accounts too.
-    #[must_use]
     pub fn evictions(&self) -> u64 {
         self.stats().evicted + self.records.read().evicted()
     }
 
-    #[must_use]
     pub fn stats(&self) -> Stats {
         let verdicts = self.verdicts.lock().len();
         Stats { verdicts, ..self.shards.stats() }
     }
 
     /// Returns what is known about a name, or `None` if there is nothing.
-    #[must_use]
     pub fn explain(&self, query: NameQuery<'_>, now: Tick) -> Option<Explanation> {
         match query {
             NameQuery::Name(name) => {

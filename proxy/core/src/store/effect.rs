@@ -91,7 +91,6 @@ pub enum Delivery {
 }
 
 impl StoreEffect {
-    #[must_use]
     pub fn delivery(&self) -> Delivery {
         match self {
             Self::Purged { .. } | Self::LastGoodEnded { .. } => Delivery::Reliable,
@@ -112,7 +111,6 @@ impl StoreEffect {
     }
 
     /// Returns the name whose [`super::Shards::name_facts`] must be sent to peers because of this effect.
-    #[must_use]
     pub fn name_to_replicate(&self) -> Option<NameKey> {
         match self {
             Self::Succeeded { name, replicate: true, .. }

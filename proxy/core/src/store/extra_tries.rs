@@ -35,7 +35,6 @@ pub struct Withdrawn {
 impl<W> BindCache<W> {
     /// Returns true if [`Self::grant_extra_try`] may have something to do.
     #[inline]
-    #[must_use]
     pub fn suspects_outage(&self) -> bool {
         self.suspects.is_active()
     }

@@ -20,23 +20,19 @@ use crate::time::Tick;
 pub struct Stamp(u64);
 
 impl Stamp {
-    #[must_use]
     pub fn new(at: Tick, origin: Origin) -> Self {
         Self(at.0.min((1 << 44) - 1) << 20 | u64::from(origin.bits()))
     }
 
-    #[must_use]
     pub fn from_bits(bits: u64) -> Self {
         Self(bits)
     }
 
-    #[must_use]
     pub fn bits(self) -> u64 {
         self.0
     }
 
     /// Returns the tick at which the attempt began.
-    #[must_use]
     pub fn at(self) -> Tick {
         Tick(self.0 >> 20)
     }

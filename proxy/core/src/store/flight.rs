@@ -55,29 +55,24 @@ impl Lease {
         self.sent_at = now;
     }
 
-    #[must_use]
     pub fn name(&self) -> NameKey {
         self.credential.name
     }
 
-    #[must_use]
     pub fn credential(&self) -> &Credential {
         &self.credential
     }
 
-    #[must_use]
     pub fn source(&self) -> Source {
         self.source
     }
 
     /// Returns the time at which the lease was granted. The attempt counts as sent from then on.
-    #[must_use]
     pub fn sent_at(&self) -> Tick {
         self.sent_at
     }
 
     /// Returns whether identical attempts may wait for this one.
-    #[must_use]
     pub fn is_shared(&self) -> bool {
         self.flight.is_some()
     }

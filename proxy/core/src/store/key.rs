@@ -21,7 +21,6 @@ const DIGEST_CONTEXT: &str = "bindproxy 2026 failed-bind cache: credential diges
 pub struct HashKey(Zeroizing<[u8; 32]>);
 
 impl HashKey {
-    #[must_use]
     pub fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(Zeroizing::new(bytes))
     }
@@ -39,7 +38,6 @@ pub struct NameKey(pub [u8; 16]);
 
 impl NameKey {
     /// Returns the short hash that stands for the name in logs. [`ShortHash`] prints it as `~1a2b3c4d`.
-    #[must_use]
     pub fn short(&self) -> u32 {
         let [a, b, c, d, ..] = self.0;
         u32::from_be_bytes([a, b, c, d])
@@ -98,7 +96,6 @@ pub enum LdapVersion {
 
 impl LdapVersion {
     /// Returns the version with this number, or `None` if there is none.
-    #[must_use]
     pub fn from_number(number: i32) -> Option<Self> {
         match number {
             2 => Some(Self::V2),
@@ -127,7 +124,6 @@ impl Digest {
     }
 
     /// Returns the digest without the LDAP version.
-    #[must_use]
     pub fn password(&self) -> PasswordDigest {
         let Self(mut bytes) = *self;
         bytes[15] &= !VERSION_2;
@@ -158,7 +154,6 @@ impl PasswordDigest {
     }
 
     /// Returns the bytes to send to a peer, which restores the value with [`Digest::password`].
-    #[must_use]
     pub fn octets(&self) -> &[u8; 16] {
         &self.0.0
     }
@@ -188,7 +183,6 @@ pub struct PasswordTags {
 }
 
 impl PasswordTags {
-    #[must_use]
     pub fn has(self, tag: PasswordTag) -> bool {
         self.current == tag || self.previous == Some(tag)
     }
@@ -208,7 +202,6 @@ pub struct Credential {
 
 impl Credential {
     /// Creates the credential of a peer's attempt, of which only these hashes are known.
-    #[must_use]
     pub fn of(name: NameKey, digest: Digest) -> Self {
         Self { name, digest, previous: None, legacy: [None; 2] }
     }
@@ -219,7 +212,6 @@ impl Credential {
     }
 
     /// Returns all keys under which its name may be known.
-    #[must_use]
     pub fn name_keys(&self) -> NameKeys {
         let name_of = |pair: Option<(NameKey, Digest)>| pair.map(|(name, _)| name);
         NameKeys { current: self.name, previous: name_of(self.previous), legacy: self.legacy.map(name_of) }
@@ -241,7 +233,6 @@ impl NameKeys {
         std::iter::once(self.current).chain(self.previous).chain(self.legacy.into_iter().flatten())
     }
 
-    #[must_use]
     pub fn has(self, name: NameKey) -> bool {
         self.all().any(|own| own == name)
     }
@@ -269,7 +260,6 @@ impl Keys {
     /// Creates the keys for new entries (`current`) and for entries from before the last rotation (`previous`).
     ///
     /// `fold_names` treats the spellings of one DN as one name, see [`bindproxy_codec::name`] and `spelling.rs`.
-    #[must_use]
     pub fn new(current: &HashKey, previous: Option<&HashKey>, fold_names: bool) -> Self {
         let id_of = |key: &HashKey| {
             let id = blake3::derive_key(ID_CONTEXT, &*key.0);
@@ -286,7 +276,6 @@ impl Keys {
 
     /// Returns identifiers of the current and the previous key, which do not reveal the keys. They change with
     /// `fold_names` too, because it changes the hashes.
-    #[must_use]
     pub fn ids(&self) -> (u64, Option<u64>) {
         (self.id, self.previous_id)
     }
@@ -297,7 +286,6 @@ impl Keys {
 
     /// Hashes the credential of one attempt. Allocates only for names of more than 256 bytes and passwords of more
     /// than 128.
-    #[must_use]
     pub fn credential(&self, version: LdapVersion, name: &[u8], password: &[u8]) -> Credential {
         self.with_folded(name, |name| {
             let under =
@@ -312,7 +300,6 @@ impl Keys {
     }
 
     /// Like [`Self::credential`], but reuses the hashes of recently seen names.
-    #[must_use]
     pub fn credential_with(
         &self,
         name_hashes: &mut NameHashCache,
@@ -328,7 +315,6 @@ impl Keys {
         self.current.credential(version, &hashes, password)
     }
 
-    #[must_use]
     pub fn name_keys(&self, name: &[u8]) -> NameKeys {
         self.with_folded(name, |name| {
             let current = self.current.name_hashes(name);
@@ -354,7 +340,6 @@ impl Keys {
 
     /// Derives keys for another purpose, which `context` names. All members of a cluster derive the same ones. The first
     /// is the current one; the other comes from the previous hashing key, while that is still accepted.
-    #[must_use]
     pub fn derived(&self, context: &'static str) -> Vec<Zeroizing<[u8; 32]>> {
         let generations = std::iter::once(&self.current).chain(&self.previous);
         generations.map(|generation| Zeroizing::new(blake3::derive_key(context, &*generation.names))).collect()

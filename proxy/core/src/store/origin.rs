@@ -6,7 +6,6 @@ pub struct Origin(u32);
 
 impl Origin {
     /// Keeps the lowest 20 bits of `bits`.
-    #[must_use]
     pub fn new(bits: u64) -> Self {
         Self((bits & 0xF_FFFF) as u32)
     }

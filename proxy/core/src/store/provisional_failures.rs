@@ -37,7 +37,6 @@ pub struct ProvisionalFailures(Vec<ProvisionalFailure>);
 
 impl ProvisionalFailure {
     /// Returns the failure among the effects of one answer, unless the server has shown that it has the account.
-    #[must_use]
     pub fn among(effects: &[StoreEffect]) -> Option<Self> {
         let (mut failure, mut in_record) = (None, None);
         for effect in effects {
@@ -92,7 +91,6 @@ impl ProvisionalFailures {
         self.0.truncate(MAX_FAILURES);
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

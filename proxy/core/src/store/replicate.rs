@@ -99,7 +99,6 @@ impl<W> BindCache<W> {
     }
 
     /// Returns a failed bind for peers, or `None` if it is too old to count.
-    #[must_use]
     pub fn failure(&self, name: &NameKey, digest: &Digest, now: Tick) -> Option<FailureFact> {
         let max_ttl = self.policy.load().max_ttl;
         self.shards.lock(name).entries.fact(name, digest, max_ttl, now)
@@ -115,7 +114,6 @@ impl<W> BindCache<W> {
     /// Returns up to `limit` facts (at least one, if any are left), starting at `cursor`. The first cursor is 0.
     ///
     /// The export may miss facts that arrive while it runs. The caller must receive those in another way.
-    #[must_use]
     pub fn export(&self, cursor: u64, limit: usize, now: Tick) -> Export {
         let max_ttl = self.policy.load().max_ttl;
         let mut facts = Vec::with_capacity(limit.min(1 << 16));
@@ -156,7 +154,6 @@ impl<W> BindCache<W> {
     }
 
     /// Returns the sums over the compared facts, except those that expire soon.
-    #[must_use]
     pub fn tree(&self, compared: impl Into<ComparedFacts>, now: Tick) -> Tree {
         let (mut tree, compared) = (Tree::new(), compared.into());
         self.each_selected(compared, now, |leaf, fingerprint, _| tree.add(leaf, fingerprint));
@@ -167,7 +164,6 @@ impl<W> BindCache<W> {
     }
 
     /// Returns the facts that [`Self::tree`] sums up on `leaves`, each with its leaf and fingerprint.
-    #[must_use]
     pub fn on_leaves(&self, leaves: &[u16], compared: impl Into<ComparedFacts>, now: Tick) -> Vec<(u16, u64, Fact)> {
         let compared = compared.into();
         let mut wanted = vec![false; 1 << 16];

@@ -24,12 +24,10 @@ pub enum VerdictClass {
 }
 
 impl VerdictClass {
-    #[must_use]
     pub fn is_wrong(self) -> bool {
         matches!(self, Self::WrongPassword | Self::WrongPasswordShort)
     }
 
-    #[must_use]
     pub fn is_right(self) -> bool {
         matches!(self, Self::Success | Self::PasswordWasRight)
     }
@@ -103,20 +101,17 @@ pub struct VerdictRules {
 }
 
 impl VerdictRules {
-    #[must_use]
     pub fn new(config: &Verdicts) -> Self {
         let Verdicts { preset, rules } = config;
         Self { rules: rules.clone(), preset: *preset }
     }
 
     /// Returns the meaning of an answer. Configured rules cannot change the meaning of a success.
-    #[must_use]
     pub(crate) fn classify(&self, verdict: &Verdict) -> VerdictClass {
         self.known_class(verdict).unwrap_or(VerdictClass::NotAboutPassword)
     }
 
     /// Returns false for an answer with code 49 that no rule knows, or whose password policy control cannot be read.
-    #[must_use]
     pub fn has_rule_for(&self, verdict: &Verdict) -> bool {
         self.known_class(verdict).is_some()
     }

@@ -45,7 +45,6 @@ pub struct Restorable {
 impl Saved {
     /// Returns the time with which a member starts from this file. It goes on with the cluster's time of its last run, so
     /// that members which restart together agree, whatever their hosts' clocks show.
-    #[must_use]
     pub fn first_time_of_member(&self, host_time: Tick) -> Tick {
         match self.by {
             Role::Member => self.clock_at(host_time),
@@ -59,7 +58,6 @@ impl Saved {
     }
 
     /// Compares the clock of the facts with that of this process, which shows `now` at `host_time`.
-    #[must_use]
     pub fn into_restorable(self, now: Tick, host_time: Tick) -> Restorable {
         Restorable { ahead: difference(self.clock_at(host_time), now), saved: self }
     }

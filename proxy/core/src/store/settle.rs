@@ -165,7 +165,6 @@ impl<W> BindCache<W> {
     }
 
     /// Returns whether a directory server refuses so many good passwords that its refusals are suspected.
-    #[must_use]
     pub fn distrusts(&self, server: &str) -> bool {
         self.upstreams.is_distrusted(server)
     }

@@ -22,7 +22,6 @@ pub struct SourceTag(pub u32);
 pub struct ApplicationId(NonZeroU32);
 
 impl ApplicationId {
-    #[must_use]
     pub fn of(name: &str) -> Self {
         let [a, b, c, d, ..] = *blake3::hash(name.as_bytes()).as_bytes();
         Self(NonZeroU32::new(u32::from_be_bytes([a, b, c, d])).unwrap_or(NonZeroU32::MIN))
@@ -41,7 +40,6 @@ impl ApplicationId {
 }
 
 impl Source {
-    #[must_use]
     pub fn local() -> Self {
         Self { address: None, application: None }
     }
@@ -52,13 +50,11 @@ impl Source {
         Self { address: self.address, application }
     }
 
-    #[must_use]
     pub fn application(self) -> Option<ApplicationId> {
         self.application
     }
 
     /// Returns `None` for a Unix socket.
-    #[must_use]
     pub fn address(self) -> Option<IpAddr> {
         self.address
     }
@@ -78,7 +74,6 @@ impl Source {
         (hash(self.address) >> 40) as usize & (buckets - 1)
     }
 
-    #[must_use]
     pub fn tag(self) -> SourceTag {
         SourceTag((hash(self.counted_address()) >> 32) as u32)
     }

@@ -146,7 +146,6 @@ pub struct Sprays {
 }
 
 impl Sprays {
-    #[must_use]
     pub fn new(rules: Spraying, interval: Option<Duration>) -> Self {
         Self {
             rules,
@@ -170,13 +169,11 @@ impl Sprays {
         }
     }
 
-    #[must_use]
     pub fn mode(&self) -> SprayingMode {
         self.rules.mode
     }
 
     /// Returns the time from which no password is sprayed any longer.
-    #[must_use]
     pub fn quiet_from(&self) -> ProcessTick {
         self.latest.map_or(ProcessTick(0), |latest| latest.after(self.window()))
     }
@@ -267,7 +264,6 @@ impl Sprays {
     }
 
     /// Returns the time since a sprayed password was refused for the name with this short hash, in whole seconds.
-    #[must_use]
     pub fn refused_ago(&self, name: u32, now: ProcessTick) -> Option<Duration> {
         let at = self.refused.iter().find_map(|names| names.get(&name))?;
         Some(Duration::from_secs(now.since(tick(*at)).as_secs())).filter(|ago| *ago < self.window())

@@ -44,19 +44,16 @@ impl Tree {
     }
 
     /// Returns the sum of all leaves.
-    #[must_use]
     pub fn root(&self) -> u64 {
         self.root
     }
 
     /// Returns the sum of the branch's 256 leaves.
-    #[must_use]
     pub fn branch(&self, branch: u8) -> u64 {
         self.branches[usize::from(branch)]
     }
 
     /// Returns the sum of one leaf. The upper 8 bits of its number are the branch.
-    #[must_use]
     pub fn leaf(&self, leaf: u16) -> u64 {
         self.leaves[usize::from(leaf)]
     }

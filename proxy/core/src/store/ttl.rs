@@ -65,7 +65,6 @@ pub struct EventTime(u64);
 impl EventTime {
     pub const NEVER: Self = Self(0);
 
-    #[must_use]
     pub fn at(tick: Tick) -> Self {
         Self(tick.0.saturating_add(1))
     }
@@ -79,7 +78,6 @@ impl EventTime {
         self.0
     }
 
-    #[must_use]
     pub fn tick(self) -> Option<Tick> {
         self.0.checked_sub(1).map(Tick)
     }

@@ -28,12 +28,10 @@ pub struct UnknownChange {
 pub struct UnknownChanges(VecDeque<(UnknownChange, Tick)>);
 
 impl UnknownChange {
-    #[must_use]
     pub fn to(Credential { name, digest, previous: _, legacy: _ }: &Credential) -> Self {
         Self { name: *name, password: Some(digest.password()) }
     }
 
-    #[must_use]
     pub fn of(name: NameKey) -> Self {
         Self { name, password: None }
     }

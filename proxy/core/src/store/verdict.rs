@@ -51,7 +51,6 @@ pub struct Verdict {
 
 impl Verdict {
     /// Returns the shortest way to say that name or password are wrong.
-    #[must_use]
     pub fn invalid_credentials() -> Self {
         let bytes: Box<[u8]> = Box::new([0x61, 7, 0x0A, 1, 49, 4, 0, 4, 0]);
         let end = narrow(bytes.len());
@@ -66,7 +65,6 @@ impl Verdict {
     }
 
     /// Returns the answer of Active Directory and Samba to a wrong password. Clients read the sub-code in it.
-    #[must_use]
     pub(crate) fn of_active_directory() -> Self {
         const TEXT: &[u8] = b"80090308: LdapErr: DSID-0C0903A9, comment: AcceptSecurityContext error, data 52e, v1db1";
         const LENGTH: u8 = TEXT.len() as u8;
@@ -156,13 +154,11 @@ impl Verdict {
     }
 
     /// Returns the operation and its response controls. [`Self::from_octets`] reads them.
-    #[must_use]
     pub fn octets(&self) -> &[u8] {
         &self.bytes
     }
 
     /// Returns whether a peer would accept the answer in [`Self::from_octets`].
-    #[must_use]
     pub(crate) fn fits_in_message(&self) -> bool {
         self.bytes.len() <= MAX_OCTETS && self.is_refusal()
     }
@@ -171,26 +167,22 @@ impl Verdict {
         !matches!(self.code, SUCCESS | SASL_BIND_IN_PROGRESS)
     }
 
-    #[must_use]
     pub fn code(&self) -> u32 {
         self.code
     }
 
     /// Returns the diagnosticMessage unchanged.
-    #[must_use]
     pub fn diagnostic(&self) -> &[u8] {
         // Cannot fail: the same bytes were parsed when this value was created.
         read_diagnostic(&self.bytes[..self.operation_end as usize]).unwrap_or_default()
     }
 
     /// Returns the number of stored bytes.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.bytes.len()
     }
 
     /// Always returns false, because an LDAPResult has at least a code.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }
@@ -223,7 +215,6 @@ impl Verdict {
     }
 
     /// Returns the error in the passwordPolicyResponse, if the answer contains one.
-    #[must_use]
     pub fn password_policy_error(&self) -> Option<PolicyError> {
         self.password_policy_value()?.and_then(read_policy_error).unwrap_or(Some(PolicyError::Unreadable))
     }
@@ -237,12 +228,10 @@ impl Verdict {
         Some(read_control_value(control)).filter(|value| !matches!(value, Ok([])))
     }
 
-    #[must_use]
     pub fn has_password_policy_control(&self) -> bool {
         self.password_policy_value().is_some()
     }
 
-    #[must_use]
     pub fn has_password_expired_control(&self) -> bool {
         self.password_expired_control
     }

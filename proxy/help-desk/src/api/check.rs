@@ -29,7 +29,6 @@ pub enum CheckResult {
 }
 
 impl CheckReport {
-    #[must_use]
     pub fn is_good(&self) -> bool {
         self.findings.iter().all(|finding| finding.result != CheckResult::Failed)
     }

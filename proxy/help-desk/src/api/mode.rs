@@ -41,7 +41,6 @@ pub struct ModeReport {
 }
 
 impl ModeReport {
-    #[must_use]
     pub fn of(config: &Config) -> Self {
         let listeners_in = |mode| {
             let listeners = config.listeners.iter().filter(|listener| listener.mode(&config.cache) == Some(mode));

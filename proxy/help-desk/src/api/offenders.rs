@@ -82,7 +82,6 @@ pub enum SourceKey<'a> {
 }
 
 impl<'a> SourceKey<'a> {
-    #[must_use]
     pub fn new(application: Option<&'a str>, address: &'a str) -> Self {
         application.map_or(Self::Address(address), Self::Application)
     }
@@ -90,18 +89,15 @@ impl<'a> SourceKey<'a> {
 
 impl Offender {
     /// Returns the name of the source if it is one of `applications`.
-    #[must_use]
     pub fn application(&self) -> Option<&str> {
         if self.is_application { self.source_name.as_deref() } else { None }
     }
 
-    #[must_use]
     pub fn source_key(&self) -> SourceKey<'_> {
         SourceKey::new(self.application(), &self.source)
     }
 
     /// Returns one entry for each account and source, in the order of their first ones. A device may send several names.
-    #[must_use]
     pub fn by_account<'a>(devices: impl IntoIterator<Item = &'a Self>) -> Vec<Self> {
         let (mut merged, mut places) = (Vec::<Self>::new(), HashMap::new());
         for device in devices {
@@ -115,7 +111,6 @@ impl Offender {
     }
 
     /// Returns what all names of one account have in common, as far as that is known.
-    #[must_use]
     pub fn account(&self) -> (&str, &str) {
         self.person.as_ref().map_or((&self.name, &self.short_hash), |person| (&person.dn, ""))
     }
@@ -154,37 +149,31 @@ impl Offender {
     }
 
     /// Returns the failed binds that certainly did not reach the directory.
-    #[must_use]
     pub fn certainly_suppressed(&self) -> u64 {
         self.suppressed.saturating_sub(self.overcount)
     }
 
     /// Returns the failed binds that certainly came from this device.
-    #[must_use]
     pub fn certain_failures(&self) -> u64 {
         self.certainly_suppressed().saturating_add(self.forwarded)
     }
 
     /// Returns the failed binds whose password the directory has checked. Only they count towards a lock.
-    #[must_use]
     pub fn checked_failures(&self) -> u64 {
         self.forwarded.saturating_sub(self.barred)
     }
 
     /// Returns the number of different passwords that the directory has found wrong.
-    #[must_use]
     pub fn wrong_passwords(&self) -> u32 {
         self.passwords.saturating_sub(self.unchecked_passwords)
     }
 
     /// Returns the number of different passwords, without one that may be the right one.
-    #[must_use]
     pub fn other_passwords(&self) -> u32 {
         self.passwords.saturating_sub(self.unchecked_passwords.min(1))
     }
 
     /// Returns true if a password that the directory has found wrong has come again. A typing error comes once.
-    #[must_use]
     pub fn repeats(&self) -> bool {
         self.repetitions() > 0
     }
@@ -198,13 +187,11 @@ impl Offender {
 
     /// Returns true if it has sent more passwords than an owner does. Through one mail server, Alice may mistype twice and be
     /// held back with her right password, while her phone repeats an old one.
-    #[must_use]
     pub fn guesses(&self) -> bool {
         let has_repeated = self.certain_failures() > u64::from(self.passwords);
         self.other_passwords() > FEW_PASSWORDS + u32::from(has_repeated)
     }
 
-    #[must_use]
     pub fn has_old_password(&self) -> bool {
         self.repeats() && !self.guesses()
     }

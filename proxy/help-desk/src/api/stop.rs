@@ -38,7 +38,6 @@ pub struct StoppedSource {
 }
 
 impl StopReport {
-    #[must_use]
     pub fn has_application(&self) -> bool {
         self.sources.iter().any(|source| source.is_application)
     }

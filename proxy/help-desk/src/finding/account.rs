@@ -41,7 +41,6 @@ pub struct Protection {
 
 impl Account {
     /// Creates the evidence of a single server.
-    #[must_use]
     pub fn of(report: AccountReport) -> Self {
         Self::Read { reports: vec![report], unread: Vec::new() }
     }
@@ -66,7 +65,6 @@ impl Account {
     }
 
     /// Returns the widest stop. A replica that lacks a change of the password shows one that has ended at the others.
-    #[must_use]
     pub fn stop(&self) -> Option<&StopReport> {
         if let Self::Hidden { stop } = self {
             return stop.as_ref();
@@ -92,7 +90,6 @@ impl Account {
 
 impl Protection {
     /// Asks the judge as a bind would.
-    #[must_use]
     pub fn of(account: &AccountView<'_>) -> Self {
         let forecast = account.forecast();
         let held_back = match forecast.unknown.now {
@@ -139,12 +136,10 @@ impl AccountReport {
     /// Leaves out what the proxy would refuse by this server's counter, because the next password goes elsewhere.
     ///
     /// Alice has failed three times at DC2, and has since logged in at DC1. DC2 goes on showing 3, but holds nothing back.
-    #[must_use]
     pub fn of_spare(self) -> Self {
         Self { held_back: None, refusals: Refusals::default(), stop: None, ..self }
     }
 
-    #[must_use]
     pub fn of(state: &AccountState, protection: Protection) -> Self {
         let text = |time: DirectoryTime| rfc3339(time.unix_seconds());
         let age = |time: DirectoryTime| state.read_at.since(time).as_secs();

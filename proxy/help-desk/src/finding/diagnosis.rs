@@ -101,7 +101,6 @@ impl<'a> Case<'a> {
 }
 
 impl<'a> Diagnosis<'a> {
-    #[must_use]
     pub fn of(account: &'a Account, failed: &'a Failures) -> Self {
         let case = Case::of(account, failed);
         let is_explained = matches!(&case, Case::Locked(_, cause) if cause.is_known());
@@ -126,7 +125,6 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Returns all devices, with a mark on those that have caused the lock.
-    #[must_use]
     pub fn devices(&self) -> Vec<Offender> {
         let causes = match &self.case {
             Case::Locked(lock, cause) => self.failed.sources_of_lock(lock, cause, self.account.has_one_server()),
@@ -155,7 +153,6 @@ impl<'a> Diagnosis<'a> {
         matches!(self.case, Case::Locked(..) | Case::Barred(_) | Case::Missing | Case::Down)
     }
 
-    #[must_use]
     pub fn finding(&self) -> Finding {
         if self.account.stop().is_some() && !self.is_refused_by_directory() {
             return Finding::Stopped;
@@ -179,7 +176,6 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Returns whether the right password lets its owner in, or `None` if that is not known or depends on the application.
-    #[must_use]
     pub fn can_log_in(&self) -> Option<bool> {
         if let Some(stop) = self.account.stop()
             && !self.is_refused_by_directory()

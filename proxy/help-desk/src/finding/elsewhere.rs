@@ -8,7 +8,6 @@ use crate::words::{counted, number};
 
 impl Diagnosis<'_> {
     /// Returns the numbers behind the sentence, if the directory has counted failures that no member knows of.
-    #[must_use]
     pub fn elsewhere(&self, places: &[Place]) -> Option<Elsewhere> {
         let external = self.external?;
         Some(Elsewhere {

@@ -30,7 +30,6 @@ pub struct HeldBackPassword {
 }
 
 impl History {
-    #[must_use]
     pub fn of(record: &Record, now: Tick) -> Self {
         let is_untried = |held: &HeldPassword| {
             let password = PasswordTags { current: held.presented.password, previous: None };

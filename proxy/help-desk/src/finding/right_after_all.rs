@@ -23,7 +23,6 @@ impl Diagnosis<'_> {
     }
 
     /// Returns the advice for a refused password that is unlikely to be the right one.
-    #[must_use]
     pub fn note(&self) -> Option<String> {
         match self.advice_for_right_password()? {
             Advice::Step(_) => None,

@@ -18,7 +18,6 @@ const TYPED_TWICE: &str = "the password typed carefully, and once more after a f
 
 impl Diagnosis<'_> {
     /// `who` is the person's name.
-    #[must_use]
     pub fn sentence(&self, who: &str) -> String {
         let sentence = self.sentence_with_numbers(&shortened(who));
         if self.account.lacks_pdc_emulator() { format!("{sentence} {WITHOUT_PDC_EMULATOR}") } else { sentence }
@@ -113,14 +112,12 @@ impl Diagnosis<'_> {
     }
 
     /// Returns the part of the sentence that tells the cause of a lock, to stand by itself.
-    #[must_use]
     pub fn cause(&self) -> Option<String> {
         let Case::Locked(_, cause) = &self.case else { return None };
         Some(capitalised(&in_words(cause)))
     }
 
     /// Returns what to do now, in this order. `places` check passwords without the proxy.
-    #[must_use]
     pub fn next_steps(&self, who: &str, places: &[Place]) -> Vec<String> {
         let Some(stop) = self.account.stop() else { return self.steps_without_stop(who, places) };
         let mut steps = self.steps_of_stop(stop, &shortened(who));

@@ -72,7 +72,6 @@ pub struct Api {
 
 impl Api {
     /// Creates the API of this process. `peers` reaches the other members.
-    #[must_use]
     pub fn new(
         shared: Arc<Shared>,
         settings: Arc<ArcSwap<Settings>>,
@@ -101,13 +100,11 @@ impl Api {
     }
 
     /// Returns the name of this process, as other members see it.
-    #[must_use]
     pub fn node_name(&self) -> &str {
         &self.node_name
     }
 
     /// Returns true for exactly one member of the cluster, while all of them are connected.
-    #[must_use]
     pub fn is_first_member(&self) -> bool {
         let report = self.peers.report();
         let mut others = report.iter().flat_map(|report| &report.members);
@@ -169,7 +166,6 @@ impl<T: DeserializeOwned> Answers<T> {
 }
 
 /// Answers a query that another member sends for its admin API. Does not block. An error becomes the reply.
-#[must_use]
 pub fn answer_member(shared: &Arc<Shared>, query: &[u8]) -> Vec<u8> {
     match Query::parse(query).and_then(|query| answer(shared, query)) {
         Ok(reply) => reply,

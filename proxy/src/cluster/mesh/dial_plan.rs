@@ -110,7 +110,6 @@ impl DialPlan {
     ///
     /// Returns whether [`Self::hung_up`] has to follow. A new address is not remembered if its member is reached
     /// elsewhere, or if there are too many.
-    #[must_use]
     pub fn called(&mut self, address: SocketAddr, reached: bool, now: ProcessTick) -> bool {
         let room = !reached && self.addresses.len() < MAX_KNOWN_ADDRESSES;
         let entry = match self.addresses.entry(address) {
@@ -152,7 +151,6 @@ impl DialPlan {
     }
 
     /// Returns the time at which the next address is due; `None` if none waits.
-    #[must_use]
     pub fn next_due(&self) -> Option<ProcessTick> {
         let waiting = |entry: &AddressState| match entry.state {
             State::Waiting(at) => Some(at),
@@ -216,14 +214,12 @@ impl DialPlan {
     }
 
     /// Returns whether an address leads to a member with which this one cannot talk.
-    #[must_use]
     pub fn has_incompatible(&self) -> bool {
         self.addresses.values().any(|entry| entry.failure == Some(Failure::Incompatible))
     }
 
     /// Returns the expected number of other members: the listed addresses, except those known to lead to none, and
     /// members that opened a connection, unless dialling them back has failed.
-    #[must_use]
     pub fn others(&self) -> usize {
         let leads_to_one = |entry: &&AddressState| match entry.failure {
             None => entry.listed || entry.calls > 0,

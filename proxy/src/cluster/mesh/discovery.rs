@@ -41,7 +41,6 @@ pub enum PeerSource {
 
 impl PeerSource {
     /// Parses a host name or an IP address.
-    #[must_use]
     pub fn host(host: &str, port: u16) -> Self {
         match host.parse::<IpAddr>() {
             Ok(address) => Self::Address(SocketAddr::new(address, port)),

@@ -52,7 +52,6 @@ impl Default for Resolver {
 
 impl Resolver {
     /// Creates a resolver that caches answers for at most `max_cache_ttl`, even if their TTL is longer.
-    #[must_use]
     pub fn with_max_ttl(max_cache_ttl: Duration) -> Self {
         Self { system: System::new("/etc".as_ref(), 53, max_cache_ttl) }
     }

@@ -25,7 +25,6 @@ const THIS_IS_LDAPS: &str = "this port is for TLS: write tls.mode: LDAPS";
 const TLS_ALERT: u8 = 0x15;
 
 /// Explains what is wrong with `target` and how to fix it. Returns `None` if the directory is not to blame.
-#[must_use]
 pub fn diagnose(target: &Target, error: &CheckError) -> Option<Fault> {
     let (reason, cause) = match error {
         CheckError::Connect(error) => (reason_of_connection(error)?, error.to_string()),
@@ -49,7 +48,6 @@ pub fn diagnose(target: &Target, error: &CheckError) -> Option<Fault> {
 }
 
 /// Explains that a server has not answered a client's bind.
-#[must_use]
 pub fn silence(limit: Duration) -> Fault {
     let text = format!("a bind got {}", ExchangeError::Timeout(limit));
     Fault { reason: UpstreamReason::Unavailable, detail: text.clone(), public_text: text }

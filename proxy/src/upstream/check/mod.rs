@@ -51,7 +51,6 @@ pub enum CheckError {
 
 impl CheckError {
     /// Returns the label for the metric of failed connections.
-    #[must_use]
     pub fn kind(&self) -> ConnectFailure {
         match self {
             Self::Connect(error) => error.kind(),
@@ -112,7 +111,6 @@ pub async fn read_root(
 }
 
 /// Returns true if the rootDSE shows that its server is a domain controller of Active Directory or Samba.
-#[must_use]
 pub fn is_domain_controller(root: &Entry) -> bool {
     root.has_value("supportedControl", oid::SD_FLAGS)
 }

@@ -76,7 +76,6 @@ fn log_remarks(upstream: &str, before: &Listing, after: &Listing) {
 
 impl Change {
     /// Returns the changed targets, or `None` if a reload has replaced the upstream during the lookup.
-    #[must_use]
     pub fn applied_to(&self, targets: &Targets) -> Option<Arc<Targets>> {
         let Self { before, after } = self;
         let changed = targets.replacing(before, after.clone())?;

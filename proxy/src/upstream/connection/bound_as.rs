@@ -28,7 +28,6 @@ impl BoundAs {
     /// A failed bind does not make a connection anonymous: Samba keeps the previous user, and OpenLDAP 2.5 continues as
     /// the owner of the expired password that it has just refused. Other versions and SASL lead to `Unknown`, because
     /// 389 DS keeps the protocol version with the connection, and slapd the text of a failed SASL bind.
-    #[must_use]
     pub fn after(self, bind: &Bind, code: Option<u32>) -> Self {
         if bind.version() != 3 || !bind.is_simple() {
             return Self::Unknown;

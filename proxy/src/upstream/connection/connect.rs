@@ -55,7 +55,6 @@ pub enum ConnectError {
 
 impl ConnectError {
     /// Returns the text, with the remedy if TLS failed. For an upstream, `diagnose` knows more.
-    #[must_use]
     pub fn with_remedy(&self) -> String {
         match self {
             Self::Tls(fault) => format!("{self}; {}", fault.remedy()),
@@ -64,13 +63,11 @@ impl ConnectError {
     }
 
     /// Returns true if nothing was reached. The error of another address then tells more.
-    #[must_use]
     pub fn is_unreached(&self) -> bool {
         matches!(self, Self::Refused { .. } | Self::Timeout(_))
     }
 
     /// Returns the label for the metric of failed connections.
-    #[must_use]
     pub fn kind(&self) -> ConnectFailure {
         match self {
             Self::Resolve(_) => ConnectFailure::Dns,
@@ -95,7 +92,6 @@ pub struct Dialer {
 }
 
 impl Dialer {
-    #[must_use]
     pub fn new(clock: Clock) -> Self {
         Self { resolver: Resolver::default(), clock }
     }

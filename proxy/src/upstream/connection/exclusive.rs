@@ -23,7 +23,6 @@ pub struct ExclusiveConnection {
 }
 
 impl ExclusiveConnection {
-    #[must_use]
     pub fn new(connection: UpstreamConnection) -> Box<Self> {
         Box::new(Self { connection, outbox: Outbox::default(), streaming: 0, expects_strays: false })
     }
@@ -33,24 +32,20 @@ impl ExclusiveConnection {
         self.is_reusable().then_some(self.connection)
     }
 
-    #[must_use]
     pub fn target(&self) -> &Arc<Target> {
         &self.connection.target
     }
 
-    #[must_use]
     pub fn address(&self) -> &Arc<Address> {
         &self.connection.address
     }
 
     /// Returns whether nothing of this session is left on the connection.
-    #[must_use]
     pub fn is_reusable(&self) -> bool {
         self.is_clean() && self.connection.is_reusable()
     }
 
     /// Returns whether the connection is clean: no request and no answer is on its way in either direction.
-    #[must_use]
     pub fn is_clean(&self) -> bool {
         self.streaming == 0 && self.outbox.is_empty() && self.connection.is_clean()
     }
@@ -75,7 +70,6 @@ impl ExclusiveConnection {
         self.connection.bind_with(bind, policy, limit).await
     }
 
-    #[must_use]
     pub fn is_anonymous(&self) -> bool {
         self.connection.is_anonymous()
     }

@@ -35,7 +35,6 @@ pub enum OwnIdentityError {
 
 impl OwnIdentityError {
     /// Returns the message without the account name.
-    #[must_use]
     pub fn public_text(&self) -> String {
         match self {
             Self::Stays { name: _ } => {

@@ -108,7 +108,6 @@ pub struct UpstreamConnection {
 impl UpstreamConnection {
     /// Wraps a new connection. It is anonymous (RFC 4513 section 4), unless the directory logs in the proxy by the
     /// connection itself.
-    #[must_use]
     pub fn new(transport: Transport, target: Arc<Target>, address: Arc<Address>, clock: Clock) -> Self {
         let bound_as = if target.has_own_identity { BoundAs::Somebody } else { BoundAs::Anonymous };
         Self {
@@ -151,14 +150,12 @@ impl UpstreamConnection {
     }
 
     /// Returns whether another session may use the connection.
-    #[must_use]
     pub fn is_reusable(&self) -> bool {
         self.server_state == ServerState::None && self.is_clean() && !self.has_bad_address()
     }
 
     /// Returns whether the connection is clean: its identity is known, no answer is outstanding, and it cannot lead
     /// back to this proxy. A dedicated connection never is, because it must serve no other client.
-    #[must_use]
     pub fn is_clean(&self) -> bool {
         !self.is_dedicated
             && self.bound_as != BoundAs::Unknown
@@ -177,7 +174,6 @@ impl UpstreamConnection {
     }
 
     /// Returns whether the directory runs the next operation as anonymous.
-    #[must_use]
     pub fn is_anonymous(&self) -> bool {
         self.bound_as == BoundAs::Anonymous
     }
@@ -211,7 +207,6 @@ impl UpstreamConnection {
     }
 
     /// Returns the time since the directory last sent something.
-    #[must_use]
     pub fn idle_for(&self, now: ProcessTick) -> Duration {
         now.since(self.last_answer)
     }

@@ -140,12 +140,10 @@ impl Endpoints {
     }
 
     /// Returns a copy of what DNS has listed, or `None` without `discover`.
-    #[must_use]
     pub fn listing(&self) -> Option<Listing> {
         self.listing.as_ref().map(|listing| listing.lock().clone())
     }
 
-    #[must_use]
     pub fn members(&self) -> &[(Arc<Target>, Rank)] {
         &self.members
     }
@@ -154,20 +152,17 @@ impl Endpoints {
         self.members.iter().map(|(target, _)| target)
     }
 
-    #[must_use]
     pub fn contains(&self, target: &Arc<Target>) -> bool {
         self.iter().any(|member| Arc::ptr_eq(member, target))
     }
 
     /// Returns the servers whose state is surveyed and reported for the upstream: those that are up, or else the first.
-    #[must_use]
     pub fn representatives(&self) -> Vec<&Arc<Target>> {
         let up: Vec<_> = self.iter().filter(|target| target.state.is_up()).collect();
         if up.is_empty() { self.iter().take(1).collect() } else { up }
     }
 
     /// Returns whether `target` is usable, and no server of this upstream with a better priority is.
-    #[must_use]
     pub fn prefers(&self, target: &Arc<Target>, is_usable: fn(&TargetState) -> bool) -> bool {
         let up = || self.members.iter().filter(|(member, _)| is_usable(&member.state));
         let own = up().find(|(member, _)| Arc::ptr_eq(member, target));
@@ -175,7 +170,6 @@ impl Endpoints {
     }
 
     /// Returns the facts that decide the place of this upstream among the others.
-    #[must_use]
     pub fn candidate(&self, is_usable: fn(&TargetState) -> bool) -> Candidate {
         Candidate {
             priority: self.configured.priority,

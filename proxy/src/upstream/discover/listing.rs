@@ -57,13 +57,11 @@ pub struct Listing {
 }
 
 impl Listing {
-    #[must_use]
     pub fn new(source: DnsSource) -> Self {
         Self { source, servers: Vec::new(), left_out: 0, problems: Vec::new(), due: None, empty_since: None }
     }
 
     /// Returns the listing that follows from this one and an answer.
-    #[must_use]
     pub fn after(&self, answer: Answer, now: ProcessTick) -> Self {
         let mut reading = Reading { before: self, ttl: LONGEST_INTERVAL, problems: Vec::new(), has_failed: false };
         let (servers, left_out) = reading.servers(answer);
@@ -88,7 +86,6 @@ impl Listing {
     }
 
     /// Returns what the administrator should know about the last answer.
-    #[must_use]
     pub fn remarks(&self) -> Vec<String> {
         let left_out = (self.left_out > 0)
             .then(|| format!("only {MAX_ENDPOINTS} of {} servers are used", MAX_ENDPOINTS + self.left_out));

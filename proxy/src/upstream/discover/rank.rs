@@ -15,13 +15,11 @@ pub struct Rank {
 
 impl Rank {
     /// Returns a number that is lower for endpoints that are tried earlier. Weight 0 is the last resort of its priority.
-    #[must_use]
     pub fn tier(self) -> u32 {
         2 * u32::from(self.priority) + u32::from(self.weight == 0)
     }
 
     /// Returns the share within the tier.
-    #[must_use]
     pub fn share(self) -> u32 {
         u32::from(self.weight.max(1))
     }

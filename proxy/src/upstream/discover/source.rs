@@ -40,7 +40,6 @@ pub struct Choice {
 
 impl DnsSource {
     /// Returns `None` for an upstream without `discover`.
-    #[must_use]
     pub fn of(upstream: &Upstream) -> Option<Self> {
         let discover = upstream.discover.as_ref()?;
         let name = discover.name().to_owned();
@@ -53,7 +52,6 @@ impl DnsSource {
         })
     }
 
-    #[must_use]
     pub fn name(&self) -> &str {
         match self {
             Self::Services { name, filter: _ } | Self::Addresses { name, port: _ } => name,
@@ -63,7 +61,6 @@ impl DnsSource {
 
 impl Filter {
     /// Chooses the best records. Their order in the answer does not matter, so all members of a cluster agree.
-    #[must_use]
     pub fn choose(&self, mut records: Vec<Service>) -> Choice {
         records.sort_by_cached_key(|Service { host, port, priority, weight }| {
             (Rank { priority: *priority, weight: *weight }.tier(), Reverse(*weight), host.clone(), *port)

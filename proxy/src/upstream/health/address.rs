@@ -115,19 +115,16 @@ impl AddressHealth {
     }
 
     /// Returns true if it is neither down nor sick. It may have failed a check or two.
-    #[must_use]
     pub fn is_healthy(&self) -> bool {
         !self.is_down() && self.sickness().is_none()
     }
 
-    #[must_use]
     pub fn is_down(&self) -> bool {
         self.outage.is_some_and(|outage| outage.is_down)
     }
 
     /// Returns true from the first failed check or connection until the next success, even if it does not count as down
     /// yet.
-    #[must_use]
     pub fn has_recent_failure(&self) -> bool {
         self.outage.is_some()
     }
@@ -135,7 +132,6 @@ impl AddressHealth {
     /// Returns true if connections to it time out, and neither a check nor a client has had an answer for 25 s. Until
     /// then it may only have paused, and is worth waiting for. `last_heard` is when a client last got an answer from
     /// it.
-    #[must_use]
     pub fn is_long_silent(&self, last_heard: ProcessTick, now: ProcessTick) -> bool {
         self.outage.is_some_and(|outage| {
             let last_check = self.last_checks.as_ref().map_or(outage.since, |last_checks| last_checks.at);
@@ -143,7 +139,6 @@ impl AddressHealth {
         })
     }
 
-    #[must_use]
     pub fn has_worked(&self) -> bool {
         self.has_worked
     }
@@ -152,12 +147,10 @@ impl AddressHealth {
     ///
     /// Its pooled connections are then no longer checked out. They still work, so they would go on carrying passwords
     /// to a server that the proxy no longer trusts, and hide the problem until the last of them closes.
-    #[must_use]
     pub fn is_untrusted(&self) -> bool {
         self.outage.is_some_and(|outage| outage.is_down && outage.last == Failure::Tls)
     }
 
-    #[must_use]
     pub fn sickness(&self) -> Option<Sickness> {
         self.sickness_by_checks().or(self.failed_logins.sickness())
     }
@@ -166,31 +159,26 @@ impl AddressHealth {
         self.check_diagnosis.as_ref().map(|diagnosis| diagnosis.sickness)
     }
 
-    #[must_use]
     pub fn diagnosis(&self) -> Option<Diagnosis> {
         self.check_diagnosis.clone().or_else(|| self.failed_logins.sickness().map(Diagnosis::from))
     }
 
     /// Returns a suffix that makes the server sick while clients use it, which [`Observation::Requested`] tells.
-    #[must_use]
     pub fn failing_suffix(&self) -> Option<&Diagnosis> {
         self.failing_suffixes.first()
     }
 
     /// Returns true if so many logins fail here that [`Observation::LoginElsewhere`] matters.
-    #[must_use]
     pub fn has_many_failed_logins(&self) -> bool {
         self.failed_logins.has_many()
     }
 
     /// Returns true if this login has failed here, and should show at another server whose fault that was.
-    #[must_use]
     pub fn needs_redispatch(&self, login: LoginHash) -> bool {
         self.failed_logins.needs_redispatch(login)
     }
 
     /// Returns what the server shows at this moment.
-    #[must_use]
     pub fn view(&self) -> Option<&View> {
         self.last_checks.as_ref().filter(|_| self.outage.is_none()).map(|last_checks| &last_checks.latest)
     }
@@ -200,7 +188,6 @@ impl AddressHealth {
     /// An empty replica is recognised only beside a server that has the entries. Suppose that the primary pauses for
     /// 8 s. If its view were dropped, the replica would count as healthy just when it is the only one to answer, and
     /// would refuse every right password.
-    #[must_use]
     pub fn view_for_comparison(&self, last_heard: ProcessTick, now: ProcessTick) -> Option<&View> {
         let has_paused = |outage: Outage| outage.last == Failure::Timeout && !self.is_long_silent(last_heard, now);
         self.last_checks.as_ref().filter(|_| self.outage.is_none_or(has_paused)).map(|last_checks| &last_checks.latest)
@@ -209,14 +196,12 @@ impl AddressHealth {
     /// Returns true if the trial binds of two checks have ended in an error, and no other server has done better. The
     /// error is then this directory's usual answer to an unknown name, and repeating the bind at every check would show
     /// nothing new.
-    #[must_use]
     pub fn errs_like_the_others(&self) -> bool {
         let Some(LastChecks { latest, previous: Some(previous), .. }) = &self.last_checks else { return false };
         latest.errs_at_binds() && previous.errs_at_binds() && self.check_diagnosis.is_none()
     }
 
     /// Returns true if [`Observation::BindAnswered`] would change something. Otherwise a login need not take the lock.
-    #[must_use]
     pub fn awaits_binds(&self) -> bool {
         self.failed_logins.has_timeouts() || self.awaits_proof()
     }
@@ -315,7 +300,6 @@ impl AddressHealth {
     }
 
     /// Returns true if it is sick only because it denies entries, which it may merely hide from the checks.
-    #[must_use]
     pub fn may_hide_entries(&self) -> bool {
         self.sickness_by_checks() == Some(Sickness::Empty) && self.outage.is_none()
     }
@@ -325,7 +309,6 @@ impl AddressHealth {
     ///
     /// Usually these are the base entries that the server denies. If it refuses the reader account, it is the client's
     /// own entry instead: a new 389 DS shows its base entry to its administrator, although it has no accounts yet.
-    #[must_use]
     pub fn entries_to_prove(&self, name: &[u8]) -> Vec<String> {
         // Not `self.view()`, which is `None` after a failed check: the login may have waited through a pause of the
         // server.

@@ -35,7 +35,6 @@ impl AddressHealth {
     /// and that helps only if another server would take its next login. If the only server pauses for 15 s,
     /// disconnecting would end logins and running searches that survive without the proxy. So the client waits, and TCP
     /// ends the connection if the host is really gone.
-    #[must_use]
     pub fn advice(
         &self,
         Situation { opened, last_heard, is_another_healthy, now }: Situation,

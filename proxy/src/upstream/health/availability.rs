@@ -49,18 +49,15 @@ impl Default for Availability {
 }
 
 impl Availability {
-    #[must_use]
     pub fn is_up(&self) -> bool {
         self.up
     }
 
     /// Returns whether the upstream is down, or has failed since it last answered a check.
-    #[must_use]
     pub fn has_recent_failure(&self) -> bool {
         !self.up || self.failures > 0
     }
 
-    #[must_use]
     pub fn leads_back(&self) -> bool {
         self.leads_back
     }

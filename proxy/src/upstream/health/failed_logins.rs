@@ -40,7 +40,6 @@ const NO_LOGON_SERVER_MARKERS: [&[u8]; 2] = [b", data 51f,", b", data 54f,"];
 
 /// Returns true if a domain controller says that it has found no server to check the password.
 #[inline]
-#[must_use]
 pub fn lacks_logon_server(verdict: &Verdict) -> bool {
     let has = |sign: &&[u8]| verdict.diagnostic().windows(sign.len()).any(|part| part == *sign);
     verdict.code() == code::INVALID_CREDENTIALS && NO_LOGON_SERVER_MARKERS.iter().any(has)

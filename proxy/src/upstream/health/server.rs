@@ -91,7 +91,6 @@ impl ServerHealth {
         (self.sickness, self.watches) = (sickness.filter(|_| !is_any_healthy), watches);
     }
 
-    #[must_use]
     pub fn watches(&self) -> Watches {
         self.watches
     }
@@ -102,12 +101,10 @@ impl ServerHealth {
     }
 
     /// Returns true if it is down, and a standby has lately refused a write that it would have taken.
-    #[must_use]
     pub fn is_awaited_by_writers(&self, now: ProcessTick) -> bool {
         !self.is_up() && self.last_write_refused_elsewhere.is_some_and(|at| now.since(at) < URGENT_CHECKS_DURATION)
     }
 
-    #[must_use]
     pub fn state(&self) -> State {
         match (self.last_fault.as_ref().filter(|_| !self.is_up()), &self.sickness) {
             (Some(fault), _) => State::Down(fault.clone()),
@@ -116,43 +113,36 @@ impl ServerHealth {
         }
     }
 
-    #[must_use]
     pub fn is_up(&self) -> bool {
         self.availability.is_up()
     }
 
     /// Returns true if it has ever passed a check. Until then it is up only because every server starts so.
-    #[must_use]
     pub fn has_served(&self) -> bool {
         self.has_served
     }
 
     /// Returns true if its addresses make it sick, whether it counts as up or not.
-    #[must_use]
     pub fn is_sick(&self) -> bool {
         self.sickness.is_some()
     }
 
     /// Returns true if it is down, or has failed since it last answered a check.
-    #[must_use]
     pub fn has_recent_failure(&self) -> bool {
         self.availability.has_recent_failure()
     }
 
     /// Returns true if the last check came back to this proxy.
-    #[must_use]
     pub fn leads_back(&self) -> bool {
         self.availability.leads_back()
     }
 
     /// Returns true if no client may be sent there, even when every other server is down.
-    #[must_use]
     pub fn is_harmful(&self) -> bool {
         let reason = self.last_fault.as_ref().map(|fault| fault.reason);
         matches!(reason, Some(UpstreamReason::PointsAtItself | UpstreamReason::OwnIdentity))
     }
 
-    #[must_use]
     pub fn last_fault(&self) -> Option<&Fault> {
         self.last_fault.as_ref()
     }

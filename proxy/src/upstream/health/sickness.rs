@@ -32,12 +32,10 @@ pub enum Sickness {
 }
 
 impl Sickness {
-    #[must_use]
     pub fn lacks_entries(self) -> bool {
         self.reason() == UpstreamReason::EntriesMissing
     }
 
-    #[must_use]
     pub fn reason(self) -> UpstreamReason {
         match self {
             Self::BaseFails(_) | Self::BaseUnanswered(_) | Self::BindsFail(_) | Self::Disconnects => {

@@ -70,7 +70,6 @@ pub struct View {
 }
 
 /// Returns true for the results with which a server says that it cannot look an entry up.
-#[must_use]
 pub fn is_server_fault(code: u32) -> bool {
     matches!(code, code::REFERRAL | code::BUSY | code::UNAVAILABLE)
 }
@@ -78,12 +77,10 @@ pub fn is_server_fault(code: u32) -> bool {
 impl BindAnswer {
     pub const DROPPED: Self = Self::Errs(Sickness::Disconnects);
 
-    #[must_use]
     pub fn none_within(limit: Duration) -> Self {
         Self::Fails(Sickness::BindsUnanswered(limit))
     }
 
-    #[must_use]
     pub fn of(result: u32) -> Self {
         match result {
             code::SUCCESS | code::INVALID_CREDENTIALS | code::NO_SUCH_OBJECT | code::CONSTRAINT_VIOLATION => {
@@ -113,12 +110,10 @@ impl BaseAnswer {
 }
 
 impl View {
-    #[must_use]
     pub fn errs_at_binds(&self) -> bool {
         matches!(self.bind_answer, Some(BindAnswer::Errs(_)))
     }
 
-    #[must_use]
     pub fn has_same_entries(
         &self,
         Self { is_unsynchronized, anonymous, reader, bind_answer: _, has_configured_bases: _ }: &Self,
@@ -127,7 +122,6 @@ impl View {
     }
 
     /// Returns true if the server shows entries that it did not show `before`.
-    #[must_use]
     pub fn has_more_than(&self, before: &Self) -> bool {
         match (&self.reader, &before.reader) {
             (_, _) if before.is_unsynchronized => !self.is_unsynchronized,
@@ -139,7 +133,6 @@ impl View {
 
     /// Returns true if the server may still be receiving its copy. A base entry without a `contextCSN` does not rule
     /// that out, because it is the first entry that a new replica gets.
-    #[must_use]
     pub fn may_be_incomplete(&self) -> bool {
         let mut answers = self.bases();
         self.is_unsynchronized
@@ -148,20 +141,17 @@ impl View {
     }
 
     /// Returns true if the directory is replicated by OpenLDAP, so that every complete server has a `contextCSN`.
-    #[must_use]
     pub fn shows_replication(&self) -> bool {
         let mut answers = self.as_reader().into_iter().flatten().chain(&self.anonymous);
         answers.any(|(_, it)| matches!(it, BaseAnswer::Synchronized | BaseAnswer::Unsynchronized))
     }
 
     /// Returns true if the server denies a base entry or the reader account, as an empty one would.
-    #[must_use]
     pub fn denies_something(&self) -> bool {
         self.reader == ReaderView::Missing || self.missing_bases().next().is_some()
     }
 
     /// Returns true if the read of a base entry has timed out, was cut off, or has met a fault of the server.
-    #[must_use]
     pub fn has_unanswered_base(&self) -> bool {
         self.bases().any(|(_, it)| matches!(it, BaseAnswer::Fails(_) | BaseAnswer::Dropped | BaseAnswer::Unanswered(_)))
     }

@@ -66,7 +66,6 @@ impl Need {
         }
     }
 
-    #[must_use]
     pub fn name(self) -> Option<NameHash> {
         match self {
             Self::SimpleBind(name) | Self::Read(name) | Self::SecondTry(name) | Self::Dedicated(name) => name,
@@ -139,7 +138,6 @@ pub struct Pool {
 
 impl Pool {
     /// `reclaim` delivers a [`ReclaimRequest`] to the workers.
-    #[must_use]
     pub fn new(
         worker: usize,
         dialer: Arc<Dialer>,
@@ -162,7 +160,6 @@ impl Pool {
     }
 
     /// Returns the number of sessions, of all workers, that wait for a connection.
-    #[must_use]
     pub fn queued(&self) -> usize {
         self.routing.borrow_targets().iter().map(|target| target.state.capacity.permits.waiting()).sum()
     }
@@ -171,7 +168,6 @@ impl Pool {
         self.dialer.clock.now()
     }
 
-    #[must_use]
     pub fn need_of(&self, bind: &Bind) -> Need {
         if bind.is_simple() {
             Need::SimpleBind(self.routing.targets().affinity_of(bind.name()))

@@ -40,7 +40,6 @@ impl Pool {
     }
 
     /// Returns true if a read would be faster on a connection of the pool than on this one.
-    #[must_use]
     pub fn reads_faster_than(&self, own: &ExclusiveConnection) -> bool {
         let Some(reader) = self.routing.targets().reader.clone().filter(|_| own.address().distance.is_far()) else {
             return false;

@@ -7,7 +7,6 @@ use crate::config::{SoftLockout, UnresolvedNames};
 
 /// Returns the access that a survey has found out. `reader` is the name in the access rule to copy; empty means
 /// anonymous.
-#[must_use]
 pub fn of(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout>) -> Access {
     let kind = directory.kind;
     let no_rights = |message| Access { reason: AccessReason::NoRights, message: Some(message) };

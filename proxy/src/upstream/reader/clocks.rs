@@ -16,7 +16,6 @@ impl Reader {
     }
 
     /// Returns true if the server has told its time, or has dated a failed bind of this process.
-    #[must_use]
     pub fn knows_clock(&self, server: &str, directory: &Directory) -> bool {
         self.clock_lead(server, directory).is_some()
     }

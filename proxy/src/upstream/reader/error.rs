@@ -53,7 +53,6 @@ pub enum ReadError {
 
 impl ReadError {
     /// Returns true if the same read may succeed in a moment.
-    #[must_use]
     pub fn is_temporary(&self) -> bool {
         match self {
             Self::Failed(_) | Self::NotSurveyed | Self::Busy | Self::Exchange(_) | Self::TakesNoBinds(_) => true,

@@ -99,7 +99,6 @@ pub(super) struct Answer {
 
 impl Reader {
     /// Creates the reader of a configuration, if it has one.
-    #[must_use]
     pub fn build(loaded: &Loaded, metrics: &Metrics, previous: Option<&Self>) -> Option<Arc<Self>> {
         let directory = loaded.config.directory.as_ref()?;
         let login = loaded.material.directory_login.as_ref().map(|account| {
@@ -131,7 +130,6 @@ impl Reader {
     }
 
     /// Returns `directory.baseDNs`.
-    #[must_use]
     pub fn configured_bases(&self) -> &[String] {
         &self.configured.base_dns
     }
@@ -245,13 +243,11 @@ impl Reader {
         earlier.is_none_or(|earlier| earlier.after(TOO_MANY_LOGINS_SHOW_FOR) <= now)
     }
 
-    #[must_use]
     pub fn has_too_many_logins(&self) -> bool {
         self.too_many_logins_shown_for().is_some()
     }
 
     /// Returns for how much longer the last report of too many logins holds.
-    #[must_use]
     pub fn too_many_logins_shown_for(&self) -> Option<Duration> {
         let reported_at = (*self.too_many_logins_at.lock())?;
         Some(self.clock.now().until(reported_at.after(TOO_MANY_LOGINS_SHOW_FOR))).filter(|left| !left.is_zero())

@@ -55,7 +55,6 @@ impl Reader {
     }
 
     /// Returns what the last survey found out about an upstream.
-    #[must_use]
     pub fn directory(&self, upstream: &str) -> Option<Arc<Directory>> {
         match self.surveys.lock().get(upstream)? {
             Survey::Known(directory) => Some(directory.clone()),
@@ -65,7 +64,6 @@ impl Reader {
 
     /// Returns what the last survey found out about the access to accounts, with [`READER`] in place of the reading
     /// account's name, or `None` if there was none yet.
-    #[must_use]
     pub fn public_access(&self, upstream: &str) -> Option<Access> {
         Some(match self.surveys.lock().get(upstream)? {
             Survey::Known(directory) => {
@@ -76,7 +74,6 @@ impl Reader {
     }
 
     /// Returns the access to the accounts of `directory`, for its administrators.
-    #[must_use]
     pub fn access_to(&self, directory: &Directory) -> Access {
         access::of(directory, self.name(), self.soft_lockout.as_ref())
     }

@@ -30,7 +30,6 @@ impl Routing {
     }
 
     /// Returns true if a server is skipped only because it looks empty.
-    #[must_use]
     pub fn has_server_that_looks_empty(&self) -> bool {
         self.targets.borrow().iter().any(|target| target.state.may_hide_entries())
     }

@@ -57,7 +57,6 @@ impl Routing {
 
     /// Returns whether the strategy and the health of the servers let a session send a bind on the connection that it
     /// has. `name` is set if the strategy ties the bind to one server.
-    #[must_use]
     pub fn is_right_server(&self, own: &ExclusiveConnection, name: Option<NameHash>) -> bool {
         let (targets, attached) = (self.targets.borrow(), own.target());
         let Some(name) = name else { return targets.has_server_of(attached) && !self.has_better_than(own) };
@@ -69,13 +68,11 @@ impl Routing {
     }
 
     /// Returns whether a session that is free to move should give this connection up.
-    #[must_use]
     pub fn has_better_than(&self, own: &ExclusiveConnection) -> bool {
         self.targets.borrow().has_better_than(own.target(), own.address())
     }
 
     /// Returns what any session should do about this connection.
-    #[must_use]
     pub fn advice(&self, own: &ExclusiveConnection) -> Advice {
         self.targets.borrow().advice(own.address(), own.connection.opened, self.now())
     }

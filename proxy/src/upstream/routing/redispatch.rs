@@ -21,7 +21,6 @@ impl Routing {
     }
 
     /// Returns the address at which this login has failed, if it should now go to another and there is a healthy one.
-    #[must_use]
     pub fn address_to_avoid(&self, bind: &Bind) -> Option<Arc<Address>> {
         if !self.watches_logins() {
             return None;

@@ -20,18 +20,15 @@ pub struct NameHash(u64);
 pub struct UpstreamHash(u64);
 
 impl NameHash {
-    #[must_use]
     pub fn of(name: &[u8]) -> Self {
         Self(hash(FoldedName::new(name).as_bytes()))
     }
 
-    #[must_use]
     pub fn of_account(AccountId(bytes): AccountId) -> Self {
         Self(hash(&bytes))
     }
 
     /// Returns a number between 0 and 1, which is always the same for one name and one upstream.
-    #[must_use]
     pub fn number_for(self, upstream: UpstreamHash) -> f64 {
         // Both are hashes already, so a multiply-mix (the finaliser of MurmurHash3) spreads them well enough.
         let mut x = self.0 ^ upstream.0;
@@ -44,7 +41,6 @@ impl NameHash {
 }
 
 impl UpstreamHash {
-    #[must_use]
     pub fn of(upstream: &str) -> Self {
         Self(hash(upstream.as_bytes()))
     }

@@ -96,12 +96,10 @@ impl Address {
         result
     }
 
-    #[must_use]
     pub fn is_healthy(&self) -> bool {
         self.is_healthy.load(Ordering::Relaxed)
     }
 
-    #[must_use]
     pub fn lacks_entries(&self) -> bool {
         !self.is_healthy() && self.health().sickness().is_some_and(Sickness::lacks_entries)
     }
@@ -119,7 +117,6 @@ impl Address {
         }
     }
 
-    #[must_use]
     pub fn has_connections(&self) -> bool {
         self.connections.load(Ordering::Relaxed) > 0
     }
@@ -179,7 +176,6 @@ impl Addresses {
     }
 
     /// Returns the result of the last lookup, unless the name has gone since.
-    #[must_use]
     pub fn last_answer(&self) -> Vec<Option<SocketAddr>> {
         let known = self.0.lock();
         known.listed.iter().filter(|_| !known.is_name_gone).map(|address| address.socket).collect()
@@ -190,7 +186,6 @@ impl Addresses {
     }
 
     /// Returns true if an address of the last lookup has worked, and has not failed since.
-    #[must_use]
     pub fn has_working_one(&self) -> bool {
         let known = self.0.lock();
         let works = |address: &Arc<Address>| {
@@ -204,19 +199,16 @@ impl Addresses {
         self.0.lock().preferred = address.socket;
     }
 
-    #[must_use]
     pub fn listed(&self) -> Vec<Arc<Address>> {
         self.0.lock().listed.clone()
     }
 
-    #[must_use]
     pub fn all(&self) -> Vec<Arc<Address>> {
         let known = self.0.lock();
         [&known.listed[..], &known.former].concat()
     }
 
     /// Returns false if all addresses are down or sick.
-    #[must_use]
     pub fn may_be_healthy(&self) -> bool {
         let known = self.0.lock();
         known.listed.is_empty() || known.listed.iter().any(|address| address.is_healthy())

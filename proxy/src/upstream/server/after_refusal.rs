@@ -19,12 +19,10 @@ impl AfterRefusal {
         self.0.store(behavior as u8, Ordering::Relaxed);
     }
 
-    #[must_use]
     pub fn keeps_open(&self) -> bool {
         self.0.load(Ordering::Relaxed) == Behavior::KeepsOpen as u8
     }
 
-    #[must_use]
     pub fn closes(&self) -> bool {
         self.0.load(Ordering::Relaxed) == Behavior::Closes as u8
     }

@@ -57,13 +57,11 @@ impl AnswerFault {
         }
     }
 
-    #[must_use]
     pub fn fails_logins(&self) -> bool {
         matches!(self, Self::NeedsEncryption { .. })
     }
 
     /// Returns the problem and its remedy. `is_clear_text` is true for an upstream that could use TLS and does not.
-    #[must_use]
     pub fn explain(&self, is_clear_text: bool) -> String {
         match self {
             Self::NeedsEncryption { result } if is_clear_text => format!(

@@ -92,7 +92,6 @@ impl AnswerWatch {
         self.ignores_success.store(self.has_checked_password() && !awaits_success, Ordering::Relaxed);
     }
 
-    #[must_use]
     pub fn has_checked_password(&self) -> bool {
         self.has_checked_password.load(Ordering::Relaxed)
     }

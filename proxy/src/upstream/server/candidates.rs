@@ -137,7 +137,6 @@ impl Entry {
 }
 
 impl Candidate {
-    #[must_use]
     pub fn is_asked(&self) -> bool {
         self.signals.is_asked.load(Ordering::Relaxed)
     }

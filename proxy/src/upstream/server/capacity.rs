@@ -57,20 +57,17 @@ impl Capacity {
     }
 
     /// Returns whether a session waits for a connection.
-    #[must_use]
     pub fn is_waited_for(&self) -> bool {
         self.waiting.load(Ordering::Relaxed) > 0
     }
 
     /// Returns whether clients that stay connected keep nine tenths of the connections that they may.
-    #[must_use]
     pub fn is_nearly_full(&self) -> bool {
         let usage = self.slots.usage();
         usage.kept >= usage.nearly_all
     }
 
     /// Returns whether one more client can keep a connection without making others share.
-    #[must_use]
     pub fn has_room_to_spare(&self) -> bool {
         self.slots.usage().kept < self.sharing_threshold.load(Ordering::Relaxed)
     }
@@ -79,7 +76,6 @@ impl Capacity {
     ///
     /// Sessions that wait count only if clients that stay are the cause. A storm of logins passes by itself, and must
     /// not cost a small pool its connections.
-    #[must_use]
     pub fn excess(&self) -> u32 {
         let usage = self.slots.usage();
         let configured = self.sharing_threshold.load(Ordering::Relaxed);
@@ -97,7 +93,6 @@ impl Capacity {
     }
 
     /// Returns whether logged-in sessions share connections.
-    #[must_use]
     pub fn is_sharing(&self) -> bool {
         self.sharing_logins.load(Ordering::Relaxed) > 0
     }

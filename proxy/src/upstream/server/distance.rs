@@ -23,13 +23,11 @@ const MAX_SAFE_IDLE_TIME: Duration = Duration::from_secs(120);
 pub struct Distance(AtomicU8);
 
 impl Distance {
-    #[must_use]
     pub fn is_far(&self) -> bool {
         self.0.load(Ordering::Relaxed) == MIN_SLOW_ANSWERS
     }
 
     /// Returns true if no further answer can change anything.
-    #[must_use]
     pub fn is_near(&self) -> bool {
         self.0.load(Ordering::Relaxed) == NEAR
     }
@@ -62,7 +60,6 @@ impl SafeIdleTime {
         self.vouched_until = time;
     }
 
-    #[must_use]
     pub fn covers(&self, idle_time: Duration, now: ProcessTick) -> bool {
         idle_time <= self.longest && now < self.vouched_until
     }

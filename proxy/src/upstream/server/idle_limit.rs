@@ -47,7 +47,6 @@ impl IdleLimit {
     }
 
     /// Returns how long a connection may stay idle: four fifths of the learned time, at most `configured`.
-    #[must_use]
     pub fn keep(&self, configured: Duration, now: ProcessTick) -> Duration {
         self.in_force(now).map_or(configured, |learned| configured.min(learned * 4 / 5))
     }

@@ -23,14 +23,12 @@ pub enum TargetAddress {
 
 impl TargetAddress {
     /// Returns the endpoint for a host name or an IP address, which may be in brackets.
-    #[must_use]
     pub fn of_host(host: &str, port: u16) -> Self {
         let bare = host.trim_start_matches('[').trim_end_matches(']');
         bare.parse().map_or_else(|_| Self::Name(host.to_owned(), port), |address| Self::Address(address, port))
     }
 
     /// Returns `None` for a unix socket.
-    #[must_use]
     pub fn port(&self) -> Option<u16> {
         match self {
             Self::Address(_, port) | Self::Name(_, port) | Self::Listed { port, .. } => Some(*port),

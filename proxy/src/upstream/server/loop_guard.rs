@@ -20,7 +20,6 @@ pub struct LoopGuard {
 impl LoopGuard {
     /// Returns how often the upstream was found to lead back to this proxy. A connection opened before the last time
     /// may end here.
-    #[must_use]
     pub fn loops_found(&self) -> u64 {
         self.loops_found.load(Ordering::Relaxed)
     }
@@ -31,7 +30,6 @@ impl LoopGuard {
     }
 
     /// Returns whether a directory that is not this proxy has answered from this address.
-    #[must_use]
     pub fn has_answered_from(&self, peer: Option<SocketAddr>) -> bool {
         self.answered_from.lock().contains(&peer)
     }

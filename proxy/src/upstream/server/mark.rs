@@ -32,14 +32,12 @@ pub enum Origin {
 
 impl CheckMark {
     /// Returns the mark of a process without a cluster.
-    #[must_use]
     pub fn of_process(random: u64) -> Self {
         Self { current: Self::written(random), previous: None }
     }
 
     /// Returns the mark that all members with this hashing key share. The name alone is not enough, because a cluster
     /// in front of this one may have the same name.
-    #[must_use]
     pub fn of_cluster(name: &str, key: &[u8; 32], previous: Option<&[u8; 32]>) -> Self {
         let mark = |key: &[u8; 32]| {
             let hash = blake3::keyed_hash(&blake3::derive_key(KEY_CONTEXT, key), name.as_bytes());
@@ -54,14 +52,12 @@ impl CheckMark {
     }
 
     /// Builds a marked search of the rootDSE.
-    #[must_use]
     pub fn root_search(&self, message_id: u32, attributes: &[&str]) -> Vec<u8> {
         build::base_search(message_id, "", &[attributes, &[&self.current]].concat(), TIME_LIMIT_SECONDS)
     }
 
     /// Returns the sender of `search` if it is a health check. Reads the last bytes only, because every search of
     /// every client passes through here.
-    #[must_use]
     pub fn origin_of(&self, search: &[u8], peek: &Peek) -> Option<Origin> {
         let mut operation = search.get(peek.op_offset..)?;
         let body = element::take(&mut operation).ok()?.body;

@@ -58,19 +58,16 @@ pub struct Target {
 
 impl Target {
     /// Returns true if its connections begin with TLS.
-    #[must_use]
     pub fn is_ldaps(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| !tls.start_tls)
     }
 
     /// Returns true if its connections cross the network without TLS.
-    #[must_use]
     pub fn is_clear_text(&self) -> bool {
         self.tls.is_none() && !matches!(self.endpoint, TargetAddress::Socket(_))
     }
 
     /// Returns the last error, for the status page.
-    #[must_use]
     pub fn last_error(&self) -> Option<String> {
         let held = self.exhausted();
         let health = self.state.health();
@@ -82,7 +79,6 @@ impl Target {
     }
 
     /// Returns the state of the upstream and an explanation that readers without a token may see.
-    #[must_use]
     pub fn verdict(&self) -> (UpstreamReason, Option<String>) {
         let state = self.state.health().state();
         match (state, self.exhausted()) {
@@ -97,12 +93,10 @@ impl Target {
         self.state.capacity.slots.is_exhausted().then(|| HeldByClients { upstream: self.name.clone() })
     }
 
-    #[must_use]
     pub fn has_answered(&self) -> bool {
         self.has_answered.load(Ordering::Relaxed)
     }
 
-    #[must_use]
     pub fn hides_login(&self) -> bool {
         self.own_identity.hides_login()
     }

@@ -19,7 +19,6 @@ pub struct OwnIdentityProofs {
 
 impl OwnIdentityProofs {
     /// Returns whether the address leaves "Who am I?" unanswered, or `None` if it has not passed the test yet.
-    #[must_use]
     pub fn at(&self, address: Option<SocketAddr>) -> Option<bool> {
         self.proved.lock().get(&address).copied()
     }
@@ -39,7 +38,6 @@ impl OwnIdentityProofs {
     }
 
     /// Returns true while an address does not tell whether an anonymous bind ends the login.
-    #[must_use]
     pub fn hides_login(&self) -> bool {
         self.hides_login.load(Ordering::Relaxed)
     }

@@ -68,7 +68,6 @@ pub struct QueuePosition {
 pub struct QueueFull;
 
 impl Permits {
-    #[must_use]
     pub fn new(limit: u32) -> Arc<Self> {
         Arc::new(Self { inner: Mutex::new(Inner { limit, taken: 0, next_serial: 0, waiters: VecDeque::new() }) })
     }
@@ -114,12 +113,10 @@ impl Permits {
     }
 
     /// Returns the number of connections that are open or being opened.
-    #[must_use]
     pub fn taken(&self) -> u32 {
         self.inner.lock().taken
     }
 
-    #[must_use]
     pub fn waiting(&self) -> usize {
         self.inner.lock().waiters.len()
     }

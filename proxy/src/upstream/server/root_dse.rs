@@ -42,13 +42,11 @@ impl RootDse {
     }
 
     /// Returns whether the rootDSE lists the password policy control; `true` while its controls are unknown.
-    #[must_use]
     pub fn supports_password_policy(&self) -> bool {
         self.password_policy.load(Ordering::Relaxed)
     }
 
     /// Returns false if the rootDSE was read and is not that of Active Directory or Samba.
-    #[must_use]
     pub fn may_be_active_directory(&self) -> bool {
         self.active_directory.load(Ordering::Relaxed)
     }

@@ -73,7 +73,6 @@ pub struct SessionSlot {
 }
 
 impl SessionSlots {
-    #[must_use]
     pub fn new(limit: u32) -> Arc<Self> {
         Arc::new(Self {
             inner: Mutex::new(Inner {
@@ -124,13 +123,11 @@ impl SessionSlots {
     }
 
     /// Returns whether another session may keep a connection.
-    #[must_use]
     pub fn has_room(&self) -> bool {
         self.inner.lock().has_room()
     }
 
     /// Returns whether waiting may help, because anonymous sessions can give slots back.
-    #[must_use]
     pub fn some_can_be_returned(&self) -> bool {
         self.inner.lock().unauthenticated > 0
     }
@@ -142,14 +139,12 @@ impl SessionSlots {
         inner.exhausted
     }
 
-    #[must_use]
     pub fn usage(&self) -> Usage {
         let inner = self.inner.lock();
         Usage { kept: inner.kept(), nearly_all: inner.nearly_all() }
     }
 
     /// Returns whether sessions were refused a slot and few have become free since.
-    #[must_use]
     pub fn is_exhausted(&self) -> bool {
         self.inner.lock().exhausted
     }
@@ -220,7 +215,6 @@ impl Inner {
 impl SessionSlot {
     /// Converts the slot to `kind`, for a session that stays. Returns `None` for the slot of a bind whose room other
     /// logins have taken.
-    #[must_use]
     pub fn pass_to(mut self, kind: SlotKind) -> Option<Self> {
         let mut inner = self.slots.inner.lock();
         let has_room = self.kind != SlotKind::Bind || inner.has_room_for(SlotKind::Login);

@@ -46,7 +46,6 @@ pub struct TargetState {
 
 impl TargetState {
     /// Creates the state of a new upstream, which counts as up until shown otherwise.
-    #[must_use]
     pub fn new(policy: &UpstreamPolicy) -> Arc<Self> {
         Arc::new(Self {
             capacity: Capacity::new(policy),
@@ -68,7 +67,6 @@ impl TargetState {
     }
 
     /// Returns whether the server is up and not sick.
-    #[must_use]
     pub fn is_healthy(&self) -> bool {
         self.is_up() && !self.is_sick.load(Ordering::Relaxed)
     }
@@ -88,36 +86,30 @@ impl TargetState {
     }
 
     /// Returns true if so many logins fail here that it matters how they end at other servers.
-    #[must_use]
     pub fn watches_logins(&self) -> bool {
         self.watches_logins.load(Ordering::Relaxed)
     }
 
     /// Returns true if a suffix fails here, so that it matters whether clients use it.
-    #[must_use]
     pub fn watches_suffixes(&self) -> bool {
         self.watches_suffixes.load(Ordering::Relaxed)
     }
 
     /// Returns the earliest end of the certificates that the server has shown, in seconds since 1970.
-    #[must_use]
     pub fn certificate_expiry(&self) -> Option<i64> {
         self.addresses.listed().iter().filter_map(|address| *address.certificate_expiry.lock()).min()
     }
 
-    #[must_use]
     pub fn is_up(&self) -> bool {
         self.is_up.load(Ordering::Relaxed)
     }
 
     /// Returns whether the upstream is down, or has failed since it last answered a check.
-    #[must_use]
     pub fn has_recent_failure(&self) -> bool {
         self.health.lock().has_recent_failure()
     }
 
     /// Returns a number that changes whenever the server answers a check or a bind.
-    #[must_use]
     pub fn answer_count(&self) -> u64 {
         self.answers.load(Ordering::Relaxed)
     }
@@ -132,14 +124,12 @@ impl TargetState {
     }
 
     /// Returns true if a server that is down is not worth an attempt: it has been silent for long, or must not be used.
-    #[must_use]
     pub fn is_not_worth_trying(&self, now: ProcessTick) -> bool {
         let is_harmful = self.health().is_harmful();
         is_harmful || self.addresses.are_long_silent(now)
     }
 
     /// Returns true if the server is skipped only because it denies entries, which it may merely hide.
-    #[must_use]
     pub fn may_hide_entries(&self) -> bool {
         self.is_sick.load(Ordering::Relaxed)
             && self.is_up()
@@ -148,7 +138,6 @@ impl TargetState {
 
     /// Returns true if the server was sick when it last answered, whether it is up or not. An empty replica that stops
     /// answering for a moment must not move up from the sick servers to those that are down, which are tried first.
-    #[must_use]
     pub fn was_last_seen_sick(&self) -> bool {
         let listed = self.addresses.listed();
         self.is_sick.load(Ordering::Relaxed)
@@ -156,7 +145,6 @@ impl TargetState {
     }
 
     /// Returns whether the last check came back to this proxy.
-    #[must_use]
     pub fn leads_back(&self) -> bool {
         self.health.lock().leads_back()
     }
@@ -167,7 +155,6 @@ impl TargetState {
     }
 
     /// Returns how long an idle connection may be kept.
-    #[must_use]
     pub fn keep_idle(&self, configured: Duration, now: ProcessTick) -> Duration {
         self.idle_limit.lock().keep(configured, now)
     }

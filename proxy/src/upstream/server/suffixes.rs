@@ -16,7 +16,6 @@ pub struct Suffixes(Vec<String>);
 
 impl Suffixes {
     /// Returns `None` if the server hides them.
-    #[must_use]
     pub fn of(root: &Entry) -> Option<Self> {
         let is_internal = |suffix: &str| {
             let suffix = suffix.to_ascii_lowercase();
@@ -48,7 +47,6 @@ impl Suffixes {
 ///
 /// Servers belong together if any of their suffixes overlap, also by way of a third: the replicas of two subtrees have
 /// nothing in common but their provider.
-#[must_use]
 pub fn different_directories(servers: &[(&str, Suffixes)]) -> Option<String> {
     let (first, others) = servers.split_first()?;
     let (mut linked, mut others) = (vec![first], others.iter().collect::<Vec<_>>());

@@ -51,17 +51,14 @@ impl Channel {
         channel
     }
 
-    #[must_use]
     pub fn target(&self) -> &Arc<Target> {
         &self.connection.target
     }
 
-    #[must_use]
     pub fn address(&self) -> &Arc<Address> {
         &self.connection.address
     }
 
-    #[must_use]
     pub fn is_anonymous(&self) -> bool {
         self.membership.group.kind == Kind::Anonymous
     }
@@ -98,7 +95,6 @@ impl Channel {
         self.connection = shared;
     }
 
-    #[must_use]
     pub fn has_paging_place(&self) -> bool {
         self.connection.is_paged_by(&self.queue)
     }
@@ -144,13 +140,11 @@ impl Channel {
     }
 
     /// Returns whether the client left more answers unread than it may.
-    #[must_use]
     pub fn is_cut_off(&self) -> bool {
         self.queue.interruption.get() == Some(Interruption::CutOff)
     }
 
     /// Returns whether the group has a connection that the session may use.
-    #[must_use]
     pub fn has_connection(&self) -> bool {
         self.membership.group.choose(&self.queue).is_some()
     }
@@ -163,12 +157,10 @@ impl Channel {
         self.held = Vec::new();
     }
 
-    #[must_use]
     pub fn queued_len(&self) -> usize {
         self.queue.waiting.borrow().len()
     }
 
-    #[must_use]
     pub fn is_sending_large(&self) -> bool {
         self.connection.is_sending_large_for(&self.queue)
     }

@@ -58,13 +58,11 @@ impl Membership {
     }
 
     /// Returns whether the group has more members than it may have connections.
-    #[must_use]
     pub fn is_one_of_many(&self) -> bool {
         self.group.is_crowded()
     }
 
     /// Returns whether the session gives up its connection as soon as another one waits.
-    #[must_use]
     pub fn can_do_without_connection(&self) -> bool {
         if self.shares_only_when_needed() { self.is_asked() } else { self.is_one_of_many() }
     }
@@ -82,7 +80,6 @@ impl Membership {
     ///
     /// A new login keeps its connection for a moment. So a client that binds, does one thing and leaves never shares, and
     /// a client that binds again for a request that cannot be shared has a connection for it.
-    #[must_use]
     pub fn is_due_to_share(&self, cx: &Context<'_>) -> bool {
         if self.shares_only_when_needed() {
             return self.is_asked();

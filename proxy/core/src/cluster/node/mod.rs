@@ -83,7 +83,6 @@ impl<S> NodeStep<'_, S> {
 
 impl Node {
     /// Returns a node that knows no other member yet.
-    #[must_use]
     pub fn new(settings: NodeSettings) -> Self {
         let owners = Owners::new(settings.node, [], settings.keys, false);
         Self {
@@ -149,7 +148,6 @@ impl Node {
     }
 
     /// Returns this node's greeting for a new connection.
-    #[must_use]
     pub fn hello<S>(&self, cache: &BindCache<Waiter<S>>, now: Tick) -> Hello {
         let restoring = if self.restoring.is_waiting() { RESTORING } else { 0 };
         Hello {
@@ -168,7 +166,6 @@ impl Node {
     }
 
     /// Returns the owners of names, as this node sees them now.
-    #[must_use]
     pub fn owners(&self) -> &Owners {
         &self.owners
     }
@@ -178,12 +175,10 @@ impl Node {
         self.members.iter()
     }
 
-    #[must_use]
     pub fn settings(&self) -> &NodeSettings {
         &self.settings
     }
 
-    #[must_use]
     pub fn phase(&self) -> MemberPhase {
         self.phase
     }

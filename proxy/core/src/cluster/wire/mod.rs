@@ -97,7 +97,6 @@ pub fn encode(message: &Message, out: &mut Vec<u8>) -> Result<(), EncodeError> {
 
 /// Returns how many of `facts`, from the first on, fit a frame of `budget` bytes. At least one if there are any,
 /// because a fact never takes more than about 4,200 bytes.
-#[must_use]
 pub fn facts_that_fit(facts: &[Fact], budget: usize) -> usize {
     let budget = budget.min(MAX_FRAME_BYTES + LENGTH_FIELD_BYTES).saturating_sub(FACTS_OVERHEAD_BYTES);
     facts::that_fit(facts, budget).max(facts.len().min(1))

@@ -180,7 +180,6 @@ pub enum FirstLookup<Ticket> {
 impl Flow {
     /// Returns true if the password was right and has failed once, so that this attempt decides about a whole TTL.
     #[inline]
-    #[must_use]
     pub fn is_second_try(&self) -> bool {
         self.is_second_try
     }
@@ -249,50 +248,42 @@ impl Flow {
         }
     }
 
-    #[must_use]
     pub fn has_ended(&self) -> bool {
         matches!(self.stage, Stage::Ended) && self.lease.is_none() && self.place.is_none()
     }
 
     /// Returns the stop that has refused this bind, if it is the first that it refuses in the whole cluster.
-    #[must_use]
     pub fn new_stop(&self) -> Option<&Stop> {
         self.new_stop.as_deref()
     }
 
-    #[must_use]
     pub fn credential(&self) -> &Credential {
         &self.credential
     }
 
     /// Returns true if the cache had an answer for this password. Only in shadow mode does a flow begin in that case.
-    #[must_use]
     pub fn was_remembered(&self) -> bool {
         self.shadow == Shadow::WouldAnswerFromCache
     }
 
     /// Returns true if the flow has refused a password that the directory has not refused, and that may be right.
-    #[must_use]
     pub fn was_held_back(&self) -> bool {
         self.was_held_back
     }
 
     /// Returns what the bind has shown about its password, once the flow has ended.
-    #[must_use]
     pub fn spray_evidence(&self) -> Option<SprayEvidence> {
         self.spray_evidence
     }
 
     /// Returns the account if the soft lockout is counting this attempt. Each domain controller shows only its own
     /// `badPwdCount`, so the driver sends all such attempts of one account to the same controller where it can.
-    #[must_use]
     pub fn account_to_pin(&self) -> Option<AccountId> {
         self.protection.enforced_soft_lockout().and(self.account())
     }
 
     /// Returns the key of the login queue that must hear of this bind's success, because that may release waiting
     /// logins.
-    #[must_use]
     pub fn login_queue_key(&self) -> Option<RecordKey> {
         let Admission { slots, record_key, .. } = &self.admission;
         self.protection.enforced_soft_lockout()?;

@@ -194,7 +194,6 @@ impl<D: Driver> FlowContext<'_, D> {
 ///
 /// At a threshold of 5 that is 3. If a change of the password makes all three fail, the account stays open, and the new
 /// password can still be sent, because even its failure would only be the fourth.
-#[must_use]
 pub fn max_logins_in_flight(threshold: u32) -> u32 {
     threshold.saturating_sub(2)
 }

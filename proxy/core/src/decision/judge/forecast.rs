@@ -74,7 +74,6 @@ pub enum Accepted {
 
 impl Ruling {
     /// Returns true if the password reaches the directory at the first try or at the second.
-    #[must_use]
     pub fn is_sent_by_second_try(self) -> bool {
         matches!(self, Self::Send | Self::Refuse(Reason::NotRepeated))
     }
@@ -82,7 +81,6 @@ impl Ruling {
 
 impl<'a> AccountView<'a> {
     /// Returns the sources from which every password is refused.
-    #[must_use]
     pub fn stop(&self) -> Option<Stop> {
         self.limit(self.record.failures_forgotten_at())?.stop()
     }
@@ -93,13 +91,11 @@ impl<'a> AccountView<'a> {
     }
 
     /// Returns the failures that count against the budget, or `None` if no policy is known that locks the account.
-    #[must_use]
     pub fn spent(&self) -> Option<u32> {
         Some(self.count()?.spent())
     }
 
     /// Returns the policy that the proxy applies to the account.
-    #[must_use]
     pub fn policy(&self) -> Option<LockoutPolicy> {
         self.read.policy()
     }
@@ -110,7 +106,6 @@ impl<'a> AccountView<'a> {
     }
 
     /// Returns what a bind meets whose source is not stopped.
-    #[must_use]
     pub fn forecast(&self) -> Forecast {
         let record = self.record;
         let failed = record.failures().rev().map(|(_, failed)| failed.presented);
@@ -203,7 +198,6 @@ impl<'a> AccountView<'a> {
 
 impl KnownPassword {
     /// Returns true if it is refused for what is known about it. A new one fares like [`Forecast::unknown`].
-    #[must_use]
     pub fn is_refused(&self) -> bool {
         self.outlook.class != PasswordClass::New && self.outlook.now != Ruling::Send
     }

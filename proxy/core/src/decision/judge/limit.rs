@@ -60,7 +60,6 @@ pub(in crate::decision) struct Guess {
 }
 
 impl Stop {
-    #[must_use]
     pub fn applies_to(&self, source: Source) -> bool {
         match &self.sources {
             StoppedSources::All => true,

@@ -38,13 +38,11 @@ pub enum NextTry {
 
 impl NextTry {
     /// Returns what all these possibilities have in common.
-    #[must_use]
     pub fn of_all(possible: impl IntoIterator<Item = Self>) -> Option<Self> {
         possible.into_iter().reduce(|one, other| if one == other { one } else { Self::Uncertain })
     }
 
     /// For a proxy that reads no accounts.
-    #[must_use]
     pub fn by_ttl(cached: &CachedAttempt) -> Self {
         if cached.is_live { Self::Refused } else { Self::Forwarded }
     }
@@ -52,7 +50,6 @@ impl NextTry {
 
 impl AccountView<'_> {
     /// Goes the way of a bind: the limit on guessing, the cache, and then the judge. `reread_after` is `checkSeconds`.
-    #[must_use]
     pub fn next_try(&self, cached: &CachedAttempt, reread_after: Duration) -> NextTry {
         match (self.stop().map(|stop| stop.sources), self.next_try_unless_stopped(cached, reread_after)) {
             (Some(StoppedSources::All), _) | (_, NextTry::Refused) => NextTry::Refused,

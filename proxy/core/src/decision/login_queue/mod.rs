@@ -150,18 +150,15 @@ impl<W: SlotWaiter> LoginQueue<W> {
         Some(self.waiting.drain(..).map(|waiting| waiting.waiter).collect())
     }
 
-    #[must_use]
     pub fn has_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
 
-    #[must_use]
     pub fn rate(&self, now: ProcessTick) -> LoginRate {
         self.counter.rate(now)
     }
 
     /// Returns true if nothing would be lost with this queue.
-    #[must_use]
     pub fn is_idle(&self, now: ProcessTick) -> bool {
         self.in_flight == 0 && self.counter.has_lapsed(now)
     }

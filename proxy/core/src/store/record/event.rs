@@ -15,7 +15,6 @@ pub enum RecordKey {
 }
 
 impl RecordKey {
-    #[must_use]
     pub fn account(self) -> Option<AccountId> {
         match self {
             Self::Account(account) => Some(account),
@@ -23,7 +22,6 @@ impl RecordKey {
         }
     }
 
-    #[must_use]
     pub fn octets(self) -> [u8; 16] {
         match self {
             Self::Account(AccountId(bytes)) | Self::Name(NameKey(bytes)) => bytes,
@@ -133,7 +131,6 @@ pub enum Validity {
 pub struct ServerTag(pub u32);
 
 impl ServerTag {
-    #[must_use]
     pub fn of(server: &str) -> Self {
         let [a, b, c, d, ..] = *blake3::hash(server.as_bytes()).as_bytes();
         Self(u32::from_le_bytes([a, b, c, d]).max(1))
@@ -154,7 +151,6 @@ pub struct ServerTags {
 
 impl ServerTags {
     /// Returns the tags of the server that has shown `state`, on a connection to the `configured` one.
-    #[must_use]
     pub fn of_read(configured: &str, state: Option<&AccountState>) -> Self {
         let configured = ServerTag::of(configured);
         Self { current: state.and_then(|state| state.server.as_deref()).map_or(configured, ServerTag::of), configured }

@@ -46,7 +46,6 @@ pub struct HeldPassword {
 }
 
 impl Record {
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.events.is_empty()
     }
@@ -106,7 +105,6 @@ impl Record {
             .filter_map(|event| event.kind.name())
     }
 
-    #[must_use]
     pub fn last_success(&self) -> Option<Tick> {
         self.latest(|kind| matches!(kind, EventKind::Succeeded { .. }).then_some(())).map(|(at, ())| at)
     }
@@ -152,7 +150,6 @@ impl Record {
     }
 
     /// Returns when this password was last held back.
-    #[must_use]
     pub fn held(&self, password: PasswordTags) -> Option<HeldPassword> {
         self.held_back().find(|held| password.has(held.presented.password))
     }
@@ -165,12 +162,10 @@ impl Record {
     }
 
     /// Returns true if no password has failed or was held back since the last success.
-    #[must_use]
     pub(crate) fn has_no_attempts_since_success(&self) -> bool {
         self.attempts_since_success().next().is_none()
     }
 
-    #[must_use]
     pub fn good_password(&self, password: PasswordTags) -> Option<GoodPassword> {
         match self.last_answer(password)? {
             AccountEvent { at, kind: EventKind::Succeeded { version, .. } } => {
@@ -181,7 +176,6 @@ impl Record {
     }
 
     /// Returns the failure of a password, unless it has succeeded since.
-    #[must_use]
     pub fn failure(&self, password: PasswordTags) -> Option<(Tick, FailedAttempt)> {
         match self.last_answer(password)? {
             AccountEvent { at, kind: EventKind::Failed(failed) } => Some((*at, *failed)),
@@ -192,7 +186,6 @@ impl Record {
     /// Returns the failure of a password under one password version, unless it has succeeded since. Replicas may show
     /// different versions: Alice's new password may fail at one that is behind, and that must not make it wrong at the
     /// others.
-    #[must_use]
     pub(crate) fn failure_under(
         &self,
         password: PasswordTags,
@@ -212,21 +205,18 @@ impl Record {
     }
 
     /// Returns true if a password was presented under another version than this one, and none has succeeded under this one.
-    #[must_use]
     pub(crate) fn awaits_login_after_change(&self, current: PasswordVersion) -> bool {
         let mut versions = self.events.iter().filter_map(|event| event.kind.version());
         versions.any(|version| version != current) && !self.has_success_under(current, Tick(0))
     }
 
     /// Returns true if a password has succeeded after `time`, under this password version.
-    #[must_use]
     pub(crate) fn has_success_under(&self, password_version: PasswordVersion, time: Tick) -> bool {
         let is_one = |event: &AccountEvent| matches!(event.kind, EventKind::Succeeded { version, .. } if version == Some(password_version));
         self.without_held_back().any(|event| event.at > time && is_one(event))
     }
 
     /// Returns true if the last success of this password was under this version.
-    #[must_use]
     pub(crate) fn has_succeeded_under(&self, password: PasswordTags, password_version: PasswordVersion) -> bool {
         let mut successes = self.without_held_back().filter(|event| matches!(event.kind, EventKind::Succeeded { .. }));
         successes.any(|event| {
@@ -235,7 +225,6 @@ impl Record {
     }
 
     /// Returns the password version that was read last, before or after a bind.
-    #[must_use]
     pub(crate) fn last_version(&self) -> Option<PasswordVersion> {
         let held_back = self.held_back().next().and_then(|held| Some((held.at, held.presented.version?)));
         self.latest(EventKind::version)
@@ -246,13 +235,11 @@ impl Record {
     }
 
     /// Returns when a read showed a change, unless a password has succeeded since.
-    #[must_use]
     pub(crate) fn changed_since_login(&self) -> Option<Tick> {
         self.since_last_success().find(|event| matches!(event.kind, EventKind::Changed(_))).map(|event| event.at)
     }
 
     /// Returns when the password was found to have changed although the entry went on showing this version.
-    #[must_use]
     pub fn changed_unseen(&self, password_version: PasswordVersion) -> Option<Tick> {
         self.latest(|kind| (*kind == EventKind::ChangedUnseen(password_version)).then_some(())).map(|(at, ())| at)
     }
@@ -264,19 +251,16 @@ impl Record {
 
     /// Returns the last flush of this account or name. `flush --all` is left out, or it would give every account that
     /// is under attack one more attempt beyond its budget, and its guesser a new allowance.
-    #[must_use]
     pub fn failures_forgotten_at(&self) -> Option<Tick> {
         self.latest(|kind| (*kind == EventKind::FailuresForgotten).then_some(())).map(|(at, ())| at)
     }
 
     /// Returns when a password was last refused just as the account became locked.
-    #[must_use]
     pub fn refused_at_lock(&self) -> Option<Tick> {
         self.latest(|kind| (*kind == EventKind::RefusedAtLock).then_some(())).map(|(at, ())| at)
     }
 
     /// Returns since when passwords have been held back at `spent` failures, without a success or a failure in between.
-    #[must_use]
     pub(crate) fn hold_began(&self, spent: u32) -> Option<Tick> {
         let is_answer =
             |event: &&AccountEvent| matches!(event.kind, EventKind::Succeeded { .. } | EventKind::Failed(_));

@@ -29,7 +29,6 @@ pub struct Pasted {
 }
 
 impl Pasted {
-    #[must_use]
     pub fn new(raw: &str) -> Self {
         let visible = mail_header::readable(&visible(raw));
         let mut listed = names_in(&visible);
@@ -43,7 +42,6 @@ impl Pasted {
     /// Returns the name without the punctuation that ended the sentence it was copied from, as in
     /// `alice@corp.example.`. Callers try the name as written first, because `John Smith Jr.` and `o=Acme Inc.` are
     /// names too.
-    #[must_use]
     pub fn without_full_stop(&self) -> Option<Self> {
         let visible = visible(&self.raw);
         let shorter = |text: &str| Some(text.strip_suffix(SENTENCE_ENDS)?.trim_end_matches(SENTENCE_ENDS).to_owned());
@@ -53,7 +51,6 @@ impl Pasted {
     }
 
     /// Returns the short hash if the text is one, as in `~1a2b3c4d` from the log.
-    #[must_use]
     pub fn short_hash(&self) -> Option<ShortHash> {
         self.name.trim_end_matches(SENTENCE_ENDS).parse().ok()
     }
@@ -67,7 +64,6 @@ impl Pasted {
 
     /// Returns the ways to read this as several names, the likeliest first. Only the directory can tell whether
     /// `amoreau dlind` is two people and `Alice Moreau` one.
-    #[must_use]
     pub fn possible_lists(&self) -> Vec<Vec<String>> {
         let visible = mail_header::readable(&visible(&self.raw));
         let text = bare(&visible);
@@ -89,7 +85,6 @@ impl Pasted {
     }
 
     /// Returns the ways in which a directory may have stored this name, the pasted one first.
-    #[must_use]
     pub fn spellings(&self) -> Vec<String> {
         // Active Directory accepts a line feed in place of the last `/` of `corp.example/Users/alice`. `name` has a
         // space there, so the raw text is tried as well.
@@ -99,7 +94,6 @@ impl Pasted {
 
     /// Returns the other ways to write the same person: `Alice Moreau` for `Moreau, Alice` and the reverse, and `alice`
     /// for `Alice Moreau (alice)`, as the commands print it.
-    #[must_use]
     pub fn rewritten(&self) -> Vec<String> {
         let name = &self.name;
         let other = if self.is_bind_name() {
@@ -115,7 +109,6 @@ impl Pasted {
     }
 
     /// Returns the spellings of each word, for a search by parts.
-    #[must_use]
     pub fn words(&self) -> Vec<Vec<String>> {
         if self.is_bind_name() {
             return vec![self.spellings()];
