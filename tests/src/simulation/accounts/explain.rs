@@ -10,7 +10,7 @@ use bindproxy_core::store::NameQuery;
 use bindproxy_core::store::record::{RecordKey, ServerTags};
 use bindproxy_core::time::Tick;
 use bindproxy_help_desk::api::{AccountReport, Offender};
-use bindproxy_help_desk::finding::{Account, Diagnosis, Failures, History, Protection, Record, WrongPassword};
+use bindproxy_help_desk::finding::{Account, Coverage, Diagnosis, Failures, History, Protection, WrongPassword};
 
 use super::super::directory::Check;
 use super::Fault;
