@@ -9,23 +9,30 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::directory::Person;
 
-const PARALLEL_CLIENTS: usize = 8;
+pub(crate) const PARALLEL_CLIENTS: usize = 8;
 
 /// Sends each connection to a random member, as kube-proxy does. Every run makes the same choices.
 pub(crate) struct Service {
     members: Vec<Endpoint>,
     random: ChaCha8Rng,
+    clients: usize,
 }
 
 impl Service {
     pub(crate) fn new(members: Vec<Endpoint>) -> Self {
-        Self { members, random: ChaCha8Rng::seed_from_u64(1) }
+        Self { members, random: ChaCha8Rng::seed_from_u64(1), clients: PARALLEL_CLIENTS }
+    }
+
+    #[must_use]
+    pub(crate) fn with_parallel_clients(self, clients: usize) -> Self {
+        Self { clients, ..self }
     }
 
     /// Gives each person one turn at a member. Returns for how many `visit` was true.
     pub(crate) fn spread(&mut self, people: Range<usize>, visit: impl Fn(Person, &Endpoint) -> bool + Sync) -> usize {
         let choices: Vec<usize> = people.clone().map(|_| self.random.random_range(0..self.members.len())).collect();
         in_parallel(
+            self.clients,
             0..choices.len(),
             || (),
             |(), turn| visit(Person(people.start + turn), &self.members[choices[turn]]),
@@ -49,6 +56,7 @@ pub(crate) fn bind_and_leave(mut connection: Connection, person: Person, passwor
 
 /// Shares the numbers out among several clients. Returns for how many `step` was true.
 pub(crate) fn in_parallel<C: Send>(
+    clients: usize,
     numbers: Range<usize>,
     new_client: impl Fn() -> C,
     step: impl Fn(&mut C, usize) -> bool + Sync,
@@ -56,9 +64,9 @@ pub(crate) fn in_parallel<C: Send>(
     let step = &step;
     std::thread::scope(|scope| {
         let mut threads = Vec::new();
-        for first in 0..PARALLEL_CLIENTS {
+        for first in 0..clients {
             let mut client = new_client();
-            let share = numbers.clone().skip(first).step_by(PARALLEL_CLIENTS);
+            let share = numbers.clone().skip(first).step_by(clients);
             threads.push(scope.spawn(move || share.filter(|&number| step(&mut client, number)).count()));
         }
         threads.into_iter().map(|thread| thread.join().expect("a client has failed")).sum()

@@ -40,6 +40,7 @@ fn invented_names_take_bounded_memory() {
 /// Connections that are opened one after the other go to different workers, so a repeated name is in the tables of all.
 fn flood(member: &Endpoint, numbers: Range<usize>, tries: usize) -> usize {
     clients::in_parallel(
+        clients::PARALLEL_CLIENTS,
         numbers,
         || ([(); WORKERS].map(|()| member.connect()), 0),
         |(connections, sent), number| {

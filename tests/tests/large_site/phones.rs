@@ -27,6 +27,7 @@ pub(crate) fn locks_without_proxy(phones: usize) -> usize {
     let twin = directory::start(phones);
     directory::change_passwords(&twin, phones);
     let refused = clients::in_parallel(
+        clients::PARALLEL_CLIENTS,
         0..phones,
         || twin.endpoint().connect(),
         |client, owner| (0..TRIES).all(|_| client.bind(&Person(owner).dn(), Person(owner).first_password()) == 49),

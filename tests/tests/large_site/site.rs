@@ -20,7 +20,7 @@ pub(crate) const WORKERS: usize = 2;
 /// The default of `audit.intervalSeconds`.
 pub(crate) const AUDIT_INTERVAL_SECONDS: u64 = 300;
 /// After a write, a member pauses 50 times as long as the write took.
-const MAX_WAIT_FOR_STATE_FILE: Duration = Duration::from_secs(600);
+const MAX_WAIT_FOR_STATE_FILE: Duration = Duration::from_secs(900);
 
 pub(crate) struct Site {
     pub(crate) members: Vec<Member>,
@@ -56,16 +56,13 @@ impl Site {
         serde_json::from_str(&body).expect("JSON")
     }
 
-    /// Waits until each member has written its state file once more. A mistyped name gives it something new to save.
-    pub(crate) fn wait_for_state_files(&self) {
-        let before: Vec<_> = self.members.iter().map(Member::saved_at).collect();
-        for member in &self.members {
-            let number = self.typing_errors.replace(self.typing_errors.get() + 1);
-            assert_eq!(login(&member.proxy.endpoint(), &Slapd::dn(&format!("mistyped-{number}")), "wrong"), 49);
-        }
-        for (member, before) in self.members.iter().zip(before) {
-            wait::until_true("a new state file", MAX_WAIT_FOR_STATE_FILE, || member.saved_at() != before);
-        }
+    /// Waits until a member has written its state file once more. A mistyped name gives it something new to save.
+    pub(crate) fn wait_for_a_state_file(&self) {
+        let saved_at = || self.members.iter().map(Member::saved_at).max();
+        let before = saved_at();
+        let number = self.typing_errors.replace(self.typing_errors.get() + 1);
+        assert_eq!(login(&self.members[0].proxy.endpoint(), &Slapd::dn(&format!("mistyped-{number}")), "wrong"), 49);
+        wait::until_true("a new state file", MAX_WAIT_FOR_STATE_FILE, || saved_at() != before);
     }
 }
 

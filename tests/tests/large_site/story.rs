@@ -26,7 +26,8 @@ fn nobody_locks_and_the_help_desk_is_told_the_truth() {
 
     let mut refused = everybody_logs_in(&site, &slapd, &mut service, accounts);
     directory::change_passwords(&slapd, phones);
-    refused += service.log_in(0..phones, Person::second_password);
+    // The first login after a change waits 250 ms, so a few clients would need minutes.
+    refused += site.service().with_parallel_clients(64).log_in(0..phones, Person::second_password);
 
     let polling = Stopwatch::start();
     let odd_answers = phones_poll(&site, &slapd, &mut service, phones);
@@ -41,10 +42,13 @@ fn nobody_locks_and_the_help_desk_is_told_the_truth() {
 
     refused += service.log_in(0..phones, Person::second_password);
     promises.judge(refused == 0, format!("{refused} right passwords were refused"));
-    costs::memory(&format!("with {phones} stale phones too"), &site);
 
     if options::keeps_running() {
-        keep_running(&site);
+        print_addresses(&site);
+    }
+    costs::memory(&format!("with {phones} stale phones too"), &site);
+    while options::keeps_running() {
+        std::thread::park();
     }
     assert!(promises.broken.is_empty(), "{:#?}", promises.broken);
 }
@@ -118,12 +122,9 @@ fn judge_help_desk(site: &Site, phones: usize, direct_locks: usize, promises: &m
     );
 }
 
-fn keep_running(site: &Site) -> ! {
+fn print_addresses(site: &Site) {
     let member = &site.members[0];
     println!("page: https://{}/status (sign in as {HELP_DESK} with the password {STAFF_PASSWORD:?})", member.page);
     println!("an owner: bindproxy explain {} --admin {}", Person(0).login(), member.proxy.admin_url());
     println!("The site runs until Ctrl-C, or `kill {}`.", std::process::id());
-    loop {
-        std::thread::park();
-    }
 }
