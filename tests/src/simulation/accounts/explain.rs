@@ -141,7 +141,7 @@ impl World {
             record: &record,
             reserve: soft_lockout.as_ref().map(|it| it.reserve),
             extra_guesses: soft_lockout.and_then(|it| it.guess_limit()),
-            last_login: self.failures_at(member, account, Record::Nameless).last_login,
+            last_login: self.failures_at(member, account, Coverage::Nameless).last_login,
             purged_at: cache.record_purged_at(RecordKey::Account(state.account), &record),
             flushed_all_at: cache.shards().flushed_all().tick(),
             now: self.now(),
@@ -160,17 +160,17 @@ impl World {
                 Account::Read { reports: vec![report; self.plan.lags.len()], unread: Vec::new() }
             }
         };
-        let whole_run = Record::Exact(now.since(START));
+        let whole_run = Coverage::Exact(now.since(START));
         let failures = match knows {
             Knows::All | Knows::NoState => self.failures_at(member, account, whole_run),
             Knows::NoFailures => {
                 let is_told = self.fault != Some(Fault::RestartIsNotTold);
-                let record = if is_told { Record::Exact(Duration::ZERO) } else { whole_run };
+                let coverage = if is_told { Coverage::Exact(Duration::ZERO) } else { whole_run };
                 Failures {
                     devices: Vec::new(),
                     remembered: Vec::new(),
                     last_login: None,
-                    record,
+                    coverage,
                     history: History::default(),
                 }
             }
@@ -178,7 +178,7 @@ impl World {
         Diagnosis::of(&state, &failures).sentence("Alice")
     }
 
-    fn failures_at(&self, member: usize, account: usize, record: Record) -> Failures {
+    fn failures_at(&self, member: usize, account: usize, coverage: Coverage) -> Failures {
         let now = self.now();
         let keys = [false, true].map(|is_second| self.credential(member, Name { account, is_second }, 0).name);
         let cached = self.members[member].cache.explain(NameQuery::Keys(&keys), now);
@@ -197,7 +197,7 @@ impl World {
             devices: device.into_iter().collect(),
             remembered: cached.iter().flat_map(|cached| &cached.entries).map(WrongPassword::from).collect(),
             last_login: cached.and_then(|cached| cached.last_good),
-            record,
+            coverage,
         }
     }
 }
