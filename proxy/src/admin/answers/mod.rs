@@ -52,6 +52,7 @@ mod upstreams;
 
 use directory_lookup::DirectoryLookup;
 pub use flush::Flush;
+pub(crate) use owners::MAX_LOOKUPS_PER_REQUEST;
 use owners::Owners;
 use query::{ErrorReply, FlushShortReply, Query, QueryError};
 

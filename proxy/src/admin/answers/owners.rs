@@ -13,7 +13,7 @@ use super::directory_lookup::DirectoryLookup;
 /// How long an owner is cached. People rarely change their names.
 const OWNER_TTL: Duration = Duration::from_secs(600);
 /// The most names that one request asks the directory about. The next requests ask about the others.
-const MAX_LOOKUPS_PER_REQUEST: usize = 100;
+pub(crate) const MAX_LOOKUPS_PER_REQUEST: usize = 100;
 /// The most names whose owners are kept.
 const MAX_CACHED_OWNERS: usize = 10_000;
 

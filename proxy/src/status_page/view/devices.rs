@@ -4,6 +4,7 @@ use bindproxy_help_desk::api::{Offenders, Origin};
 use maud::{Markup, html};
 
 use super::forms::{query, with_login};
+use crate::admin::answers::MAX_LOOKUPS_PER_REQUEST;
 use crate::status_page::words::{ago, counted, length, number, shortened};
 
 /// The most places in one person's row.
@@ -109,6 +110,8 @@ fn headcount(accounts: &[Origin<'_>]) -> String {
     match (count(true), count(false)) {
         (people, 0) => counted(people, "person"),
         (0, names) => counted(names, "name"),
+        // The directory may not have been asked about all of them yet.
+        (people, names) if accounts.len() > MAX_LOOKUPS_PER_REQUEST => counted(people + names, "name"),
         (people, names) => format!("{} and {}", counted(people, "person"), counted(names, "other name")),
     }
 }
