@@ -5,7 +5,6 @@ use std::collections::{BTreeSet, HashMap};
 use bindproxy_core::stats;
 use bindproxy_core::store::ShortHash;
 use bindproxy_help_desk::api::{Offender, Offenders};
-use futures_util::future::join_all;
 
 use super::merge_offenders::{self, MAX_PAIRS, View};
 use super::query::{Query, Wanted};
@@ -43,8 +42,14 @@ impl Api {
     async fn complete_counts(&self, devices: &mut [Offender]) {
         let names = devices.iter().filter_map(|device| device.short_hash.parse().ok()).map(|ShortHash(short)| short);
         let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
-        let ask = |names: &[u32]| self.look_up(Wanted { names: names.to_vec(), ..Wanted::default() });
-        let answers = join_all(names.chunks(NAMES_PER_QUERY).map(ask)).await;
+        let mut answers = Vec::new();
+        // One after the other, because the leases of waiting binds share the connection with these replies.
+        for names in names.chunks(NAMES_PER_QUERY) {
+            let wanted = Wanted { names: names.to_vec(), ..Wanted::default() };
+            if !answers.push_mut(self.look_up(wanted).await).have_all_answered {
+                break;
+            }
+        }
         let mut found = HashMap::<&str, Vec<&Offender>>::new();
         for device in answers.iter().flat_map(|answer| &answer.devices) {
             found.entry(&device.short_hash).or_default().push(device);

@@ -21,6 +21,8 @@ use crate::worker::Shared;
 
 /// This many accounts fit into one query, together with the keys of all their names.
 const ACCOUNTS_PER_QUERY: usize = 40;
+/// The devices of an account are compared with each other, which must stay cheap when a botnet attacks it under many names.
+const MAX_DEVICES_PER_ACCOUNT: usize = 4_096;
 
 /// One account, by the keys of its known names and by its ID.
 #[derive(Clone, Debug, Default)]
@@ -57,7 +59,12 @@ impl Api {
         let query = Query::Offenders { limit: MAX_PAIRS, wanted: Some(wanted), within_seconds: None };
         let Answers { mut views, missing } = self.ask_all(&query, own).await;
         let devices = self.merge_devices(&mut views, Vec::new()).offenders;
-        Found { devices, coverage: coverage(&views, missing), views: views.into_iter().map(|(_, view)| view).collect() }
+        Found {
+            devices,
+            have_all_answered: missing.is_empty(),
+            coverage: coverage(&views, missing),
+            views: views.into_iter().map(|(_, view)| view).collect(),
+        }
     }
 }
 
@@ -67,6 +74,7 @@ pub(super) struct Found {
     /// sends its busiest devices.
     pub(super) devices: Vec<Offender>,
     pub(super) coverage: Coverage,
+    pub(super) have_all_answered: bool,
     views: Vec<View>,
 }
 
@@ -78,7 +86,7 @@ impl Found {
         let is_own =
             |device: &&Offender| device.short_hash.parse().is_ok_and(|ShortHash(short)| names.contains(&short));
         Recorded {
-            devices: self.devices.iter().filter(is_own).cloned().collect(),
+            devices: self.devices.iter().filter(is_own).take(MAX_DEVICES_PER_ACCOUNT).cloned().collect(),
             coverage: self.coverage.clone(),
             has_overflowed: self.views.iter().any(View::lacks_active_pairs),
         }
