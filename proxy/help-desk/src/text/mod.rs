@@ -275,7 +275,7 @@ mod tests {
             unreachable: vec![evil.to_owned()],
             ..Default::default()
         });
-        assert!(status(&report).contains(", 1 name\n"));
+        assert!(status(&report).contains(", 1 name (10.0 %)\n"));
         for text in [explained, offending, status(&report), flushed] {
             assert!(!text.chars().any(|character| character.is_control() && character != '\n'), "{text:?}");
             assert!(!text.contains("\ny"), "{text:?}");
