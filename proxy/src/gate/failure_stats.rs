@@ -6,7 +6,7 @@ use std::time::Duration;
 use arc_swap::ArcSwapOption;
 use bindproxy_core::account::{Lockout, LockoutPolicy};
 use bindproxy_core::stats::days::{Day, Days};
-use bindproxy_core::stats::events::{Event, Events, RecordedEvent};
+use bindproxy_core::stats::events::{Event, EventLog, RecordedEvent};
 use bindproxy_core::stats::lockouts::Lockouts;
 use bindproxy_core::stats::{Attempted, Device, Failed, Offender, Offenders, Ranking};
 use bindproxy_core::store::NameKey;
@@ -31,7 +31,7 @@ pub(super) struct FailureStats {
     lockouts: Lockouts,
     /// How the directory locks accounts. `None` while that is not known.
     policy: ArcSwapOption<Lockout>,
-    events: Mutex<Events>,
+    events: Mutex<EventLog>,
     /// Tick 0 of this process's clock, in seconds since 1970.
     epoch: u64,
     /// The start of the counts, in seconds since 1970.
@@ -46,7 +46,7 @@ impl FailureStats {
             devices: std::array::from_fn(|_| Mutex::new(Offenders::new(PAIRS_PER_TABLE))),
             lockouts: Lockouts::default(),
             policy: ArcSwapOption::empty(),
-            events: Mutex::new(Events::new(MAX_EVENTS)),
+            events: Mutex::new(EventLog::new(MAX_EVENTS)),
             epoch: began.saturating_sub(clock.now().0 / 1000),
             began,
         }

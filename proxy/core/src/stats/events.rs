@@ -48,7 +48,7 @@ impl Event {
 
 /// The events of one member.
 #[derive(Debug)]
-pub struct Events {
+pub struct EventLog {
     /// Includes the events that are no longer in `latest`.
     counts: BTreeMap<(Day, Event), u64>,
     latest: VecDeque<RecordedEvent>,
@@ -57,7 +57,7 @@ pub struct Events {
     capacity: usize,
 }
 
-impl Events {
+impl EventLog {
     /// The list grows to `capacity` events.
     pub fn new(capacity: usize) -> Self {
         Self { counts: BTreeMap::new(), latest: VecDeque::new(), last_times: HashMap::new(), capacity }
@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn each_event_counts_once_for_31_days_although_the_list_is_short() {
-        let mut events = Events::new(3);
+        let mut events = EventLog::new(3);
         for day in 0..40 {
             for name in [1, 1, 2, 3, 4, 5, 4] {
                 let name = NameKey([name; 16]);

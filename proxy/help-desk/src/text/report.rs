@@ -91,10 +91,8 @@ pub fn csv(report: &Report) -> String {
         let _ = write!(text, "{},{}\r\n", texts.join(","), numbers.map(|number| number.to_string()).join(","));
     }
     let Offenders { offenders, truncated, answered: _, missing } = &report.devices;
-    let more = format!(
-        "There are more devices: these are the {} with the most failed binds, those of the last day first.",
-        number(offenders.len() as u64)
-    );
+    let more =
+        format!("There are more devices: these are the {} with the most failed binds.", number(offenders.len() as u64));
     let silent = format!("Did not answer: {}.", missing.join(", "));
     for note in truncated.then_some(more).into_iter().chain((!missing.is_empty()).then_some(silent)) {
         let _ = write!(text, "{},,,,,,,,,,,,\r\n", csv_cell(&note));
