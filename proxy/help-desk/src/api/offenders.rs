@@ -1,9 +1,10 @@
 //! The answer to `/api/v1/offenders`.
 
+use std::cmp::Reverse;
 use std::collections::HashMap;
 
 use bindproxy_core::account::people::Person;
-use bindproxy_core::stats::PasswordCounter;
+use bindproxy_core::stats::{ACTIVE_FOR, PasswordCounter};
 use serde::{Deserialize, Serialize};
 
 /// A device or program that keeps presenting a wrong password.
@@ -69,6 +70,9 @@ pub struct Offender {
     pub first_seen_seconds_ago: u64,
     /// Age of the last failed bind.
     pub last_seen_seconds_ago: u64,
+    /// Orders the addresses that came within one second.
+    #[serde(skip)]
+    pub last_seen_milliseconds_ago: u64,
     /// Node names of the members that answered these binds.
     #[serde(default)]
     pub nodes: Vec<String>,
@@ -108,6 +112,12 @@ impl Offender {
             }
         }
         merged
+    }
+
+    /// Returns the key for sorting a list: the last day's devices first, and then by their failures.
+    pub fn rank(&self) -> impl Ord + use<> {
+        let silent_for = self.last_seen_seconds_ago;
+        (silent_for > ACTIVE_FOR.as_secs(), Reverse(self.certain_failures()), silent_for)
     }
 
     /// Returns what all names of one account have in common, as far as that is known.

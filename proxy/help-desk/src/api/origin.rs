@@ -60,7 +60,7 @@ impl<'a> Origin<'a> {
     }
 
     fn of(mut entries: Vec<&'a Offender>) -> Option<Self> {
-        entries.sort_by_key(|entry| entry.last_seen_seconds_ago);
+        entries.sort_by_key(|entry| (entry.last_seen_seconds_ago, entry.last_seen_milliseconds_ago));
         let mut by_name = BTreeMap::<&str, Offender>::new();
         for &entry in &entries {
             let sum = by_name.entry(&entry.short_hash).and_modify(|sum| sum.add_other_address(entry));

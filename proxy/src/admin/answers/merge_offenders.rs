@@ -6,7 +6,6 @@
 //! The members count by address, because audit events need that, and the addresses of one application are joined here.
 //! Its total can be too low: nothing tells how many of its pods a full table has lost.
 
-use std::cmp::Reverse;
 use std::collections::HashMap;
 
 use bindproxy_core::cluster::wire::MAX_QUERY_BYTES;
@@ -199,13 +198,9 @@ pub(super) fn merged(
 
 /// Sorts devices as [`Ranking::top`] does.
 pub(super) fn rank(devices: &mut [Offender]) {
-    let rank = |device: &Offender| {
-        let silent_for = device.last_seen_seconds_ago;
-        (silent_for > ACTIVE_FOR.as_secs(), Reverse(device.certain_failures()), silent_for)
-    };
     // Name and source only give equal entries a stable order.
     devices.sort_by(|a, b| {
-        (rank(a), &a.name, &a.source, &a.source_name).cmp(&(rank(b), &b.name, &b.source, &b.source_name))
+        (a.rank(), &a.name, &a.source, &a.source_name).cmp(&(b.rank(), &b.name, &b.source, &b.source_name))
     });
 }
 
@@ -290,6 +285,7 @@ impl<'a> Sum<'a> {
             overcount: self.overcount.saturating_add(elsewhere),
             first_seen_seconds_ago: self.first_milliseconds / 1000,
             last_seen_seconds_ago: self.last_milliseconds / 1000,
+            last_seen_milliseconds_ago: self.last_milliseconds,
             nodes: self.nodes.iter().filter_map(|&at| views.get(at)).map(|(node, _)| node.clone()).collect(),
         };
         let only_held_back = held_back >= offender.certainly_suppressed().max(1) && !offender.repeats();

@@ -40,7 +40,7 @@ fn habit(origin: &Origin<'_>) -> Option<String> {
 }
 
 pub(super) fn card(origin: &Origin<'_>) -> Markup {
-    let device = origin.total();
+    let (device, earlier) = (origin.total(), origin.addresses().iter().skip(1).count() as u64);
     html! {
         div.device {
             h3 {
@@ -50,8 +50,8 @@ pub(super) fn card(origin: &Origin<'_>) -> Markup {
             }
             dl {
                 div {
-                    dt { @if device.is_application { "Last address" } @else { "Address" } }
-                    dd { (origin.addresses_in_words()) }
+                    dt { @if device.is_application || earlier > 0 { "Last address" } @else { "Address" } }
+                    dd { (device.source) @if earlier > 0 { small { "and " (counted(earlier, "earlier one")) } } }
                 }
                 div { dt { "First try" } dd { (ago(device.first_seen_seconds_ago)) } }
                 div { dt { "Last try" } dd { (ago(device.last_seen_seconds_ago)) } }
@@ -72,7 +72,8 @@ pub(super) fn card(origin: &Origin<'_>) -> Markup {
 pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: Option<usize>) -> Markup {
     let mut senders = Origin::by_password(&offenders.offenders);
     senders.retain(|sender| sender.repeats() || sender.guesses());
-    let accounts = Origin::by_account(senders.iter().flat_map(Origin::entries).copied());
+    let mut accounts = Origin::by_account(senders.iter().flat_map(Origin::entries).copied());
+    accounts.sort_by_key(|account| account.total().rank());
     let shown = most.unwrap_or(usize::MAX);
     html! {
         section.card aria-labelledby="o" {
