@@ -148,6 +148,11 @@ fn a_failure_may_outlast_its_ttl_at_the_last_member_if_that_was_frozen_while_it_
 }
 
 #[test]
+fn giving_up_a_crashed_member_triggers_no_anti_entropy_with_its_successor() {
+    run_with_state_files(20_270_102_005_822, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_of_a_cluster() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

@@ -348,10 +348,12 @@ impl World {
         self.look_at_links(from.slot, to.slot);
         if self.runs(from) && self.runs(to) {
             self.regroup();
+            self.disturb(from.slot, to.slot);
         } else {
             self.views_changed = self.now;
+            // The end of a connection to a crashed process is no reason to compare with its successor.
+            self.hold_up(from.slot, to.slot, self.now);
         }
-        self.disturb(from.slot, to.slot);
         self.network.forget_closed(id);
     }
 

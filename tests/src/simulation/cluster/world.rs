@@ -143,8 +143,8 @@ pub(super) struct World {
     pub(super) linked: [[bool; SLOTS]; SLOTS],
     /// When the gossip between two slots was last disturbed.
     disturbed: [[Micros; SLOTS]; SLOTS],
-    /// Whether that triggers anti-entropy. A pause that breaks no link does not.
-    will_compare: [[bool; SLOTS]; SLOTS],
+    /// When a fault last triggered anti-entropy between them. A pause that breaks no link does not.
+    will_compare: [[Option<Micros>; SLOTS]; SLOTS],
     /// The connection on which each slot has begun its latest comparison.
     pub(super) last_compared: [Option<LinkId>; SLOTS],
     /// The time of the last event after which members may disagree about the membership for a while.
@@ -205,7 +205,7 @@ impl World {
             exact_model: is_exact.then(|| ExactModel::new(&plan)),
             linked: [[false; SLOTS]; SLOTS],
             disturbed: [[0; SLOTS]; SLOTS],
-            will_compare: [[false; SLOTS]; SLOTS],
+            will_compare: [[None; SLOTS]; SLOTS],
             last_compared: [None; SLOTS],
             views_changed: 0,
             regrouped: 0,
@@ -348,9 +348,11 @@ impl World {
                 } else if in_touch && self.runs(one) && self.runs(other) {
                     let compared =
                         std::mem::take(&mut self.will_compare[one.slot.min(other.slot)][one.slot.max(other.slot)]);
-                    let shared = if compared { Shared::AllThatItKnew } else { Shared::WhatItLearnedFirst };
-                    self.model.knows_of(one.run, other.run, shared, since, self.now);
-                    self.model.knows_of(other.run, one.run, shared, since, self.now);
+                    let repaired = compared.map(|at| (Shared::AllThatItKnew, at));
+                    for (shared, before) in repaired.into_iter().chain([(Shared::WhatItLearnedFirst, since)]) {
+                        self.model.knows_of(one.run, other.run, shared, before, self.now);
+                        self.model.knows_of(other.run, one.run, shared, before, self.now);
+                    }
                 }
                 Ok(())
             }
@@ -441,8 +443,8 @@ impl World {
 
     /// Like `disturb`, for a fault that lasts until `until`.
     pub(super) fn disturb_until(&mut self, one: usize, other: usize, until: Micros) {
-        self.will_compare[one.min(other)][one.max(other)] = true;
         self.hold_up(one, other, until);
+        self.will_compare[one.min(other)][one.max(other)] = Some(self.disturbed[one][other]);
     }
 
     /// Notes that a process hangs or resumes. What was sent to it meanwhile arrives late, but nothing is lost.
@@ -451,7 +453,7 @@ impl World {
         (0..SLOTS).filter(|&other| other != slot).for_each(|other| self.hold_up(slot, other, self.now));
     }
 
-    fn hold_up(&mut self, one: usize, other: usize, until: Micros) {
+    pub(super) fn hold_up(&mut self, one: usize, other: usize, until: Micros) {
         // After a partition, TCP takes up to 200 ms to deliver again. A full queue meanwhile does not end that wait.
         let until = until.max(self.disturbed[one][other]);
         self.disturbed[one][other] = until;
