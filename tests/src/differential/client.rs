@@ -48,6 +48,8 @@ struct Past {
     /// next bind gets another connection to the directory.
     out_of_step: bool,
     logged_in: bool,
+    /// The directory has said that it waits for the next step of a SASL login.
+    mid_sasl: bool,
 }
 
 impl Client {
@@ -99,6 +101,8 @@ impl Client {
         match step {
             Step::HangUp | Step::Outage => then = Then::HangsUp,
             Step::Unbind => then = Then::Unbinds,
+            // That is no legal LDAP, and a server need not notice it (RFC 4513 section 3.1.1).
+            Step::StartTls if self.past.mid_sasl => {}
             Step::StartTls => connection = self.start_tls(connection, &mut outcome),
             Step::Work(works, after) => {
                 works.iter().for_each(|&work| self.work(work, &mut connection, &mut outcome));
@@ -129,6 +133,7 @@ impl Client {
                 if outcome.state == State::Open {
                     let identity = identity(&answer.frames, &self.side.accounts);
                     self.past.logged_in = identity.contains("user") && !identity.starts_with("error");
+                    self.past.mid_sasl = identity.ends_with("SASL bind in progress");
                     outcome.identity = Some(identity);
                     self.connection = Some(connection);
                 }
