@@ -127,11 +127,12 @@ impl Gate {
     /// bind waits for a search.
     pub fn devices(&self, is_wanted: impl Fn(&Offender) -> bool, limit: usize) -> Ranking {
         let now = self.time.now();
-        self.failure_stats.devices.iter().fold(Ranking::default(), |best, table| {
+        let lists = self.failure_stats.devices.iter().map(|table| {
             let mut listed = table.lock().list(|_| true, now);
             listed.pairs.retain(&is_wanted);
-            best.and(listed).top(limit, now)
-        })
+            listed
+        });
+        lists.fold(Ranking::default(), Ranking::and).top(limit, now)
     }
 
     /// Returns all devices of the names with these short hashes.
