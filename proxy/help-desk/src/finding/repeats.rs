@@ -70,7 +70,8 @@ impl<'a> Recent<'a> {
     /// The cache tells whether there is an old password, and the tables of devices add where it comes from. They decide
     /// alone only where the cache does not count the tries: in shadow mode, and after a flush.
     pub(super) fn old_passwords(&self) -> OldPasswords<'a> {
-        // Two tries from one source are enough. If the tables have lost some, they may have come from one.
+        // Alice's phone has tried twice, and a full table has dropped it. The cache then knows more tries (its hits and the
+        // first failure) than the tables list. Two from one source make an old password, so assume that they were.
         let listed_tries: u64 = self.all.devices.iter().map(Offender::certain_failures).sum();
         let is_old = |password: &&WrongPassword| is_stored(password) || password.hits >= listed_tries.max(1);
         let old: Vec<&WrongPassword> = self.tried().filter(is_old).collect();
@@ -81,9 +82,10 @@ impl<'a> Recent<'a> {
             sender.repeats() || old.iter().any(|password| password.bits.overlaps(sender.total().wrong_password_bits))
         });
         let origins = Origin::by_place(senders.iter().flat_map(Origin::entries).copied());
-        let at_least = u32::try_from(origins.len()).unwrap_or(u32::MAX);
+        // Each of the other places has at least one device.
+        let other_places = u32::try_from(origins.len().saturating_sub(1)).unwrap_or(u32::MAX);
         // The passwords of a place include Alice's typing errors, so the cache limits how many of them are devices.
-        let most = cached.saturating_sub(at_least.saturating_sub(1));
+        let most = cached.saturating_sub(other_places);
         let place = |origin: Origin<'a>| {
             let of_one_name = origin.entries().iter().filter(|entry| entry.short_hash == origin.total().short_hash);
             let senders = u32::try_from(Origin::by_source(of_one_name.copied()).len()).unwrap_or(u32::MAX);
@@ -91,7 +93,7 @@ impl<'a> Recent<'a> {
         };
         let places: Vec<OldPassword<'_>> = origins.into_iter().map(place).collect();
         OldPasswords {
-            devices: places.iter().map(|place| place.devices + at_least - 1).fold(cached, u32::max),
+            devices: places.iter().map(|place| place.devices + other_places).fold(cached, u32::max),
             has_unknown_place: cached > places.iter().map(|place| place.devices).sum(),
             places,
         }

@@ -37,8 +37,8 @@ impl Api {
         merge_offenders::merged(views, missing, key_of, &self.settings.load().applications)
     }
 
-    /// Asks all members for these very devices. Among 10,000 phones, each member has listed other ones, so that a phone's
-    /// row would have only the tries that one of them has seen.
+    /// Asks all members for their counts of these devices. Each has sent only its busiest ones, so among 10,000 phones,
+    /// Alice's may be in one member's list only, and her row would lack the tries at the others.
     async fn complete_counts(&self, devices: &mut [Offender]) {
         let names = devices.iter().filter_map(|device| device.short_hash.parse().ok()).map(|ShortHash(short)| short);
         let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
