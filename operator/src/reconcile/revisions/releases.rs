@@ -24,6 +24,7 @@ const EARLIER_RELEASES: [(&str, &str); CONFIG_SCHEMA as usize] = [
     ("64a285f", include_str!("fields/64a285f.txt")),
     ("66ea475", include_str!("fields/66ea475.txt")),
     ("8871b47", include_str!("fields/8871b47.txt")),
+    ("085b858", include_str!("fields/085b858.txt")),
 ];
 
 /// The first releases do not report their schema.
@@ -56,6 +57,7 @@ impl Release {
             "0.2.0" => "64a285f",
             "0.3.0" => "66ea475",
             "0.4.0" => "8871b47",
+            "0.5.0" => "085b858",
             other => other,
         };
         let earlier = EARLIER_RELEASES.iter().position(|(known, _)| *known == name).map(Self::Earlier);
