@@ -7,7 +7,7 @@ use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::plan::Plan;
 use bindproxy_tests::lab::pod::Pod;
 use bindproxy_tests::proxy::binary;
-use bindproxy_tests::releases;
+use bindproxy_tests::releases::{self, Release};
 use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::stale_device::login;
@@ -17,23 +17,16 @@ use crate::fixture::{SOON, own_slapd};
 const USERS: [&str; 4] = ["olga", "Özlem Kaya", "Иван Петров", "ann  lee"];
 
 #[test]
-fn from_a7f345f_and_back_each_password_fails_once_and_no_owner_is_refused() {
-    roll_from("a7f345f");
-}
-
-#[test]
-fn from_d4ffb41_and_back_each_password_fails_once_and_no_owner_is_refused() {
-    roll_from("d4ffb41");
-}
-
-#[test]
-fn from_d04a818_and_back_each_password_fails_once_and_no_owner_is_refused() {
-    roll_from("d04a818");
-}
-
-#[test]
-fn from_64a285f_and_back_each_password_fails_once_and_no_owner_is_refused() {
-    roll_from("64a285f");
+fn from_each_release_and_back_each_password_fails_once_and_no_owner_is_refused() {
+    // Each roll has a slapd and three members, and all at once would starve the other tests.
+    for some in releases::since("a7f345f").chunks(3) {
+        thread::scope(|scope| {
+            for &release in some {
+                let named = thread::Builder::new().name(format!("the roll from {release}"));
+                named.spawn_scoped(scope, move || roll_from(release)).unwrap();
+            }
+        });
+    }
 }
 
 /// Sends the old password to all members at the same moment.
@@ -89,8 +82,7 @@ fn use_up_budget(slapd: &Slapd, name: &str) {
     assert_eq!([(); 4].map(|()| guesser.bind(name, "guess")), [49; 4]);
 }
 
-fn roll_from(commit: &str) {
-    let Some(release) = releases::since(commit).into_iter().next() else { return };
+fn roll_from(release: Release) {
     let slapd = own_slapd();
     front::replace(
         &mut slapd.admin(),
