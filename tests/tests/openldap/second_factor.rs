@@ -10,7 +10,7 @@ use bindproxy::codec::{bind_request, frame, op};
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request;
-use bindproxy_tests::slapd::Slapd;
+use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
 use bindproxy_tests::socket;
 use parking_lot::Mutex;
 
@@ -122,4 +122,30 @@ fn a_client_gets_no_second_connection() {
     connection.send(&request::message(3, &request::bind(&person, "right")));
     let last: Vec<_> = connection.frames_to_end().iter().map(|frame| (frame.message_id(), frame.code())).collect();
     assert_eq!((last, slapd.binds(&person)), (vec![(3, 52)], 2));
+}
+
+#[test]
+fn after_an_ldapv2_or_a_failed_sasl_bind_a_client_searches_anonymously_as_it_does_directly() {
+    let Some(slapd) = Slapd::start(&Settings { allows_version_2: true, ..Settings::default() }) else { return };
+    let dn = slapd.add_user("alice", "right");
+    let proxy =
+        Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", "reuseConnections: false").start();
+    let search = request::search(SUFFIX, request::Scope::Base, &request::present("objectClass"), &[], 0);
+    let stories = [
+        vec![request::bind_version(2, "", "")],
+        vec![request::bind_version(2, &dn, "wrong")],
+        vec![request::bind_sasl("UNKNOWN", None)],
+        vec![request::bind_version(2, &dn, "right"), request::bind("", "")],
+        // The cache answers the second bind, so the directory still has her login.
+        vec![request::bind_version(2, &dn, "right"), request::bind_version(2, &dn, "wrong")],
+    ];
+    for (number, binds) in stories.iter().enumerate() {
+        let [(direct, _), (proxied, mut client)] = [slapd.endpoint(), proxy.endpoint()].map(|server| {
+            let mut client = server.connect();
+            let codes: Vec<_> = binds.iter().chain([&search]).map(|it| client.call(it).pop().unwrap().code()).collect();
+            (codes, client)
+        });
+        assert_eq!((&proxied, proxied.last()), (&direct, Some(&0)), "story {number}");
+        assert_eq!(client.who_am_i(), "", "story {number}");
+    }
 }

@@ -61,7 +61,7 @@ impl Dedicated {
         if needs_anonymous || self.client_has_bound.get() && !self.connection_has_bound {
             self.connection_has_bound = true;
             let limit = worker.with_settings(|settings| settings.request_timeout);
-            match own.become_anonymous(limit).await {
+            match own.bind_anonymously(limit).await {
                 Ok(is_anonymous) if is_anonymous || need != Need::Anonymous => {}
                 Ok(_) | Err(_) => return Err(CheckoutError::Unavailable),
             }

@@ -74,12 +74,14 @@ impl ExclusiveConnection {
         self.connection.is_anonymous()
     }
 
-    /// Sends an anonymous bind. Returns `false` if the connection is not known to be anonymous afterwards.
+    /// Sends an anonymous bind. Returns `false` if the directory refuses it.
+    ///
+    /// What an LDAPv2 or SASL bind has left on the connection keeps it from other sessions, but not from this one.
     ///
     /// # Errors
     /// The connection cannot be used any more.
-    pub async fn become_anonymous(&mut self, limit: Duration) -> Result<bool, ExchangeError> {
-        self.connection.become_anonymous(limit).await
+    pub async fn bind_anonymously(&mut self, limit: Duration) -> Result<bool, ExchangeError> {
+        self.connection.bind_anonymously(limit).await
     }
 
     /// Returns the stream, for bytes that are not LDAP messages.

@@ -386,10 +386,15 @@ impl UpstreamConnection {
         Ok((message, answer))
     }
 
-    /// Makes the connection anonymous. Returns `false` if the directory refuses anonymous binds.
+    /// Makes the connection anonymous, and fit for any session. Returns `false` if the directory refuses anonymous binds.
     pub async fn become_anonymous(&mut self, limit: Duration) -> Result<bool, ExchangeError> {
-        self.bind(&Bind::simple(OWN_MESSAGE_ID, "", b""), limit).await?;
-        Ok(self.is_anonymous())
+        Ok(self.bind_anonymously(limit).await? && self.is_anonymous())
+    }
+
+    /// Returns true if the directory accepts an anonymous bind, which ends any login.
+    async fn bind_anonymously(&mut self, limit: Duration) -> Result<bool, ExchangeError> {
+        let (message, answer) = self.bind(&Bind::simple(OWN_MESSAGE_ID, "", b""), limit).await?;
+        Ok(answer.op == op::BIND_RESPONSE && result::code_of(&message, &answer) == Some(code::SUCCESS))
     }
 
     /// Logs in the proxy's reader account, and returns the result code with the whole answer.
