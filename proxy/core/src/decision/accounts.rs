@@ -162,9 +162,15 @@ impl Accounts {
         cache.record_key_of(name).or_else(|| self.id(&name).map(RecordKey::Account)).unwrap_or(RecordKey::Name(name))
     }
 
-    /// Returns true if this name has no last read, or if that failed at least `interval` ago.
+    /// Returns true if it is time to look for the account of this name. A read that has failed is repeated after
+    /// `interval`. One that has found no account is repeated too, because an access rule may have hidden it.
     pub(super) fn is_read_due(&self, name: &NameKey, interval: Duration, now: Tick) -> bool {
-        self.last_read(name).is_none_or(|read| read.current_version.is_none() && now >= read.at.after(interval))
+        match self.last_read(name) {
+            None => true,
+            Some(LastRead { account: Some(_), .. }) => false,
+            Some(LastRead { current_version: None, at, .. }) => now >= at.after(interval),
+            Some(LastRead { at, .. }) => now >= at.after(POLICY_DISCOVERY_INTERVAL),
+        }
     }
 
     /// Returns the threshold of the name's account if that was read, and else the `usual` one. It is `None` if the account is

@@ -15,6 +15,8 @@ pub(crate) enum Awaited {
     /// The read that shows whether a stop still holds. If Alice's mail client opens three connections with her new
     /// password, one of them causes that read, and the other two must not be refused meanwhile.
     StopCheck,
+    /// The read that finds the account of a name with a good password.
+    FirstRead,
     /// The lock on an account for which nobody is stopped. This queue only counts its guesses, and keeps none waiting.
     Lock,
 }
@@ -24,7 +26,7 @@ impl Awaited {
         match self {
             // With one, every typing error would delay the next login of its account.
             Self::Guesses => 2,
-            Self::StopCheck => 1,
+            Self::StopCheck | Self::FirstRead => 1,
             // Those beyond this go to the directory. With a few, six devices that wake up together would lock the account.
             Self::Lock => 32,
         }

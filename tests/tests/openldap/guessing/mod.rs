@@ -7,6 +7,7 @@ mod applications;
 mod crowds;
 mod detours;
 mod ends;
+mod first_read;
 mod forged_writes;
 mod limit;
 mod nobody_stopped;

@@ -115,27 +115,6 @@ impl<D: Driver> FlowContext<'_, D> {
         self.judge_before_read()
     }
 
-    /// Screens a bind whose account was not known when it began. Returns `None` if its password may be looked at.
-    ///
-    /// A name may have an account that the members do not know: they have lost the link in a rotation of the hashing key,
-    /// or Alice's first login fell into an outage of the reader account. A stopped source could check passwords under that
-    /// name, and a burst of guesses would [go to the directory](Self::send_if_too_many_wait) and lock her out. So the account
-    /// is read first. That holds for the last good password too, or it would overtake the guesses that wait for their reads.
-    fn screen_before_read(&mut self) -> Option<Step<D::Ticket>> {
-        let Flow { credential, protection, admission, .. } = &mut *self.flow;
-        if admission.screened.is_some() || admission.record_key.is_some() || protection.guess_limit().is_none() {
-            return None;
-        }
-        if let Some((account, _)) = account_of(self.driver, credential) {
-            return self.screen(account, false);
-        }
-        if !self.accounts.is_read_due(&credential.name, protection.reread_after.unwrap_or_default(), self.now) {
-            return None;
-        }
-        admission.is_good = admission.is_last_good;
-        Some(self.read_before())
-    }
-
     /// Returns the next step for a bind that has no valid read: it has not read the account yet, or has waited since.
     fn judge_before_read(&mut self) -> Step<D::Ticket> {
         if let Some(step) = self.screen_before_read() {
@@ -152,6 +131,9 @@ impl<D: Driver> FlowContext<'_, D> {
                 None if is_last_good => return self.send_good(RecordKey::Name(name)),
                 None => match self.accounts.id(&name) {
                     Some(account) => RecordKey::Account(account),
+                    // A read has just shown no account. If each guess of a burst now read for itself, the good password
+                    // would overtake them all. The wait for the lock admits only a few.
+                    None if self.may_be_overtaken() => RecordKey::Name(name),
                     None => return self.read_before(),
                 },
             },
@@ -212,10 +194,8 @@ impl<D: Driver> FlowContext<'_, D> {
         let current_version = self.accounts.note(self.cache, name, &read, self.now);
         self.flow.admission.is_account_locked = state.is_some_and(|state| state.lock.is_in_force());
         let known = self.flow.admission.record_key.map(|(record_key, _)| record_key);
-        // In a burst, the good password gives up its read after half a second. If another bind has found the account by then,
-        // it must queue there behind the guesses.
-        let found_meanwhile = || account_of(self.driver, &self.flow.credential).map(|(it, _)| RecordKey::Account(it));
-        let record_key = read.record_key(name).or(known).or_else(found_meanwhile).unwrap_or(RecordKey::Name(name));
+        let record_key =
+            read.record_key(name).or(known).unwrap_or_else(|| self.accounts.record_key_without_read(self.cache, name));
         let password = self.select_record(record_key);
         self.note_shown_failures(record_key, &read);
         self.note_change(record_key, &read);
@@ -235,15 +215,6 @@ impl<D: Driver> FlowContext<'_, D> {
             return self.send(self.forwarded(Some(read)), None);
         }
         self.flow.admission.is_good = class == PasswordClass::Good;
-        // A routine login whose read has failed still needs its slot.
-        if current_version.is_none()
-            && self.flow.admission.is_good
-            && self.flow.admission.is_last_good
-            && self.allows_routine_login(&record)
-            && let Some(step) = self.take_slot(record_key, SlotLimit::MemberShare)
-        {
-            return step;
-        }
         if let Some(step) = self.wait_before_sending(record_key, &record, password, &read) {
             // Keep the read, because `on_locked_at_once` may be able to use it instead of another one.
             if matches!(step, Step::Lock { after: Duration::ZERO, .. })

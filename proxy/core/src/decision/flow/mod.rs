@@ -19,6 +19,7 @@
 mod admit;
 mod events;
 mod evidence;
+mod first_read;
 mod guesses;
 mod learn;
 mod lookup;
@@ -127,6 +128,8 @@ enum Stage {
     AwaitingIdentical,
     Rechecking(CachedFailure),
     AskingOwner,
+    AwaitingFirstRead,
+    ReadingFirst,
     /// With the read that has led to the lock, if it shows no failure.
     Locking(Option<Box<Read>>),
     TakingSlot,
@@ -204,12 +207,16 @@ impl Flow {
             (Stage::AwaitingTurn(account), StepResult::Released(Some(Release::Turn))) => {
                 bind.screen_and_go_on(account, false)
             }
-            (Stage::AwaitingTurn(_), StepResult::Released(None)) => bind.fail(FlowError::TimedOut),
+            (Stage::AwaitingTurn(_) | Stage::AwaitingFirstRead, StepResult::Released(None)) => {
+                bind.fail(FlowError::TimedOut)
+            }
             (Stage::CheckingStop(account), StepResult::Read(read)) => bind.on_stop_checked(account, read.as_ref()),
             (Stage::CountingFailedGuess(error), StepResult::Read(read)) => bind.count_and_fail(error, read.as_ref()),
             (Stage::AwaitingIdentical, StepResult::Released(release)) => bind.on_released(release),
             (Stage::Rechecking(remembered), StepResult::Read(read)) => bind.on_rechecked(remembered, read.as_ref()),
             (Stage::AskingOwner, StepResult::OwnerAnswered(answer)) => bind.on_owner_answered(answer),
+            (Stage::AwaitingFirstRead, StepResult::Released(Some(Release::Turn))) => bind.after_first_read(),
+            (Stage::ReadingFirst, StepResult::Read(Some(read))) => bind.on_first_read(read),
             (Stage::Locking(_), StepResult::Locked(result)) => bind.on_locked(result),
             (Stage::Locking(read), StepResult::LockedWithoutWaiting) => bind.on_locked_at_once(read),
             (Stage::TakingSlot, StepResult::Slot(result, rate)) => bind.on_slot_taken(result, rate),

@@ -20,7 +20,7 @@ use crate::time::Tick;
 
 /// What the first look at a bind's account has shown.
 pub(super) enum Screening<'a, W> {
-    /// Guessing is not limited, or the name's account is not known yet.
+    /// Guessing is not limited, or the first read of the name's account is not over yet.
     Skipped,
     Passed(AccountId, Arc<Record>, LockedQueue<'a, W>),
     /// The source is stopped, and nothing is to be read or reported.
@@ -42,6 +42,7 @@ pub(super) fn first_screening<'a, D: Driver>(
     match stopped_bind(&record, extra, source, now) {
         Some(StoppedBind { first: None }) if !driver.accounts().is_stop_check_due(account, now) => Screening::Stopped,
         Some(_) => Screening::Open(account),
+        None if is_first_read_awaited(driver, credential) => Screening::Skipped,
         None => {
             let queue = driver.cache().guess_queues.lock(RecordKey::Account(account), Awaited::Guesses);
             if queue.is_full() { Screening::Open(account) } else { Screening::Passed(account, record, queue) }
@@ -53,6 +54,13 @@ pub(super) fn first_screening<'a, D: Driver>(
 fn stopped_bind(record: &Record, extra: u32, source: Source, now: Tick) -> Option<StoppedBind> {
     record.prevented_lock()?;
     GuessLimit { record, extra, state: None, flushed_at: record.failures_forgotten_at(), now }.stopped_bind(source)
+}
+
+/// Returns true if binds of this name still queue behind the read that has found its account. A later one lines up there
+/// too, so that a burst keeps its order.
+#[inline]
+pub(super) fn is_first_read_awaited<D: Driver>(driver: &D, credential: &Credential) -> bool {
+    driver.cache().guess_queues.lock(RecordKey::Name(credential.name), Awaited::FirstRead).is_full()
 }
 
 /// Returns the account that the name is known to belong to.
@@ -138,18 +146,23 @@ impl<D: Driver> FlowContext<'_, D> {
         None
     }
 
-    /// Takes a place in this queue, and gives up any other. Returns `None` if it is the bind's turn.
+    /// Returns `None` if it is the bind's turn in this queue.
     fn wait_for_turn(&mut self, account: AccountId, awaited: Awaited) -> Option<Step<D::Ticket>> {
         if self.flow.place.as_ref().is_some_and(|place| place.is_in(RecordKey::Account(account), awaited)) {
             return None;
         }
-        self.leave_queue();
-        let mut ticket = None;
-        let queue = self.cache.guess_queues.lock(RecordKey::Account(account), awaited);
-        self.flow.place = Some(queue.enter(self.flow.source.tag(), || waiter(self.driver, &mut ticket)));
-        let ticket = ticket?;
+        let ticket = self.enter_queue(RecordKey::Account(account), awaited)?;
         self.flow.stage = Stage::AwaitingTurn(account);
         Some(Step::AwaitIdentical(ticket))
+    }
+
+    /// Takes a place in this queue, and gives up any other. Returns a ticket if the bind must wait.
+    pub(super) fn enter_queue(&mut self, record_key: RecordKey, awaited: Awaited) -> Option<D::Ticket> {
+        self.leave_queue();
+        let mut ticket = None;
+        let queue = self.cache.guess_queues.lock(record_key, awaited);
+        self.flow.place = Some(queue.enter(self.flow.source.tag(), || waiter(self.driver, &mut ticket)));
+        ticket
     }
 
     /// Screens a bind that has waited or read, and takes it on from where it was.

@@ -6,7 +6,8 @@ use super::site::Site;
 use crate::account::Kind::OpenLdap;
 use crate::decision::judge::Ruling;
 use crate::decision::step::{Step, StepResult};
-use crate::decision::{Accounts, Found};
+use crate::decision::unprotected::UnprotectedAttempt;
+use crate::decision::{Accounts, Found, Read};
 use crate::store::FlushScope;
 
 /// The owner's first login had no read, and `checkSeconds` have passed since.
@@ -17,13 +18,32 @@ fn after_unread_login() -> Site {
     site
 }
 
-/// Begins 40 guesses at once, and then ends the read of each.
+/// The owner's only login came before `directory` was set.
+fn after_login_with_cache_alone() -> Site {
+    let mut site = Site::soft(OpenLdap, 5);
+    let protection = std::mem::take(&mut site.protection);
+    assert!(site.sends(1, "right"));
+    Site { protection, ..site }
+}
+
+fn is_glancing(bind: &Bind) -> bool {
+    matches!(bind.step, Step::Read { is_needed: false, .. })
+}
+
+/// Ends the read of the first bind, behind which all others must be waiting, and gives each its turn.
+fn end_first_read(site: &mut Site, binds: &mut [Bind], read: Option<Read>) {
+    assert!(is_glancing(&binds[0]) && binds[1..].iter().all(is_waiting));
+    binds[0].tell(site, StepResult::Read(read));
+    for next in 1..binds.len() {
+        let turn = binds[next - 1].release();
+        binds[next].tell(site, turn);
+    }
+}
+
+/// Begins 40 guesses at once, and then ends their read.
 fn crowd_after_reads(site: &mut Site) -> Vec<Bind> {
     let mut guesses = crowd(site, 40);
-    for guess in &mut guesses {
-        assert!(matches!(guess.step, Step::Read { is_needed: true, .. }), "{:?}", guess.step);
-        guess.tell(site, StepResult::Read(Some(site.read())));
-    }
+    end_first_read(site, &mut guesses, Some(site.read()));
     guesses
 }
 
@@ -58,26 +78,78 @@ fn a_failed_read_after_a_restart_does_not_say_that_the_account_never_locks() {
 }
 
 #[test]
-fn a_good_password_that_gives_up_its_read_queues_behind_guesses_that_have_found_the_account() {
-    let site = &mut Site { found: None, ..after_unread_login() };
-    let mut right = Bind::begin(site, "a", "right");
-    let _guesses = crowd_after_reads(site);
-    site.found = Some(Found::Late);
-    right.tell(site, StepResult::Read(Some(site.read())));
-    assert!(is_waiting(&right));
+fn the_good_password_keeps_its_place_in_a_burst() {
+    for prepare in [after_unread_login, after_login_with_cache_alone] {
+        for place in [0, 1, 2, 39] {
+            let site = &mut Site { found: None, ..prepare() };
+            let mut binds = crowd(site, place);
+            binds.push(Bind::begin(site, "a", "right"));
+            end_first_read(site, &mut binds, Some(site.read()));
+            assert_eq!(is_waiting(&binds[place]), place >= 2);
+        }
+    }
+}
+
+#[test]
+fn a_bind_that_comes_just_after_the_read_lines_up_behind_those_that_have_waited_for_it() {
+    let site = &mut after_login_with_cache_alone();
+    let mut guesses = crowd(site, 3);
+    guesses[0].tell(site, StepResult::Read(Some(site.read())));
+    assert!(is_waiting(&Bind::begin(site, "a", "right")));
+}
+
+#[test]
+fn after_a_late_read_a_burst_goes_ahead_of_the_good_password_and_is_reported() {
+    for prepare in [after_unread_login, after_login_with_cache_alone] {
+        let site = &mut Site { found: Some(Found::Late), ..prepare() };
+        let mut binds = crowd(site, 40);
+        binds.push(Bind::begin(site, "a", "right"));
+        end_first_read(site, &mut binds, Some(site.read()));
+        assert!(binds[..32].iter().all(|guess| matches!(guess.step, Step::Lock { .. })));
+        for guess in &binds[32..40] {
+            assert!(matches!(guess.step, Step::Send { unprotected: Some(UnprotectedAttempt::TooManyGuesses) }));
+        }
+        assert!(matches!(binds[40].step, Step::TakeSlot(_)));
+    }
+}
+
+#[test]
+fn binds_do_not_wait_for_a_server_one_after_the_other() {
+    let site = &mut after_login_with_cache_alone();
+    let mut guesses = crowd(site, 5);
+    end_first_read(site, &mut guesses, None);
+    assert!(guesses[0].flow.has_ended() && guesses[1..].iter().all(is_glancing));
+}
+
+#[test]
+fn a_name_without_a_login_waits_for_no_other_read_and_gets_no_short_one() {
+    let site = &mut Site::soft(OpenLdap, 5);
+    assert!(crowd(site, 3).iter().all(|bind| matches!(bind.step, Step::Read { is_needed: true, .. })));
+    assert_eq!(site.bind("a", "right"), "read budget read send");
+}
+
+#[test]
+fn a_burst_queues_a_minute_after_a_read_has_found_no_account() {
+    let site = &mut Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) };
+    assert!(site.sends(1, "right"));
+    site.found = None;
+    site.wait(60.0);
+    assert_eq!(crowd_after_reads(site).iter().filter(|guess| is_waiting(guess)).count(), 38);
 }
 
 #[test]
 fn logins_repeat_a_failed_read_once_in_check_seconds_until_one_is_answered() {
-    for answer in [None, Some(Found::Nobody)] {
+    for (answer, much_later) in [(None, "slot/3 send"), (Some(Found::Nobody), "glance slot/3 send")] {
         let mut site = after_unread_login();
         assert_eq!(site.bind("a", "right"), "glance slot/3 send");
         assert_eq!(site.bind("a", "right"), "slot/3 send");
         site.found = answer;
         site.wait(2.0);
         assert!(site.bind("a", "right").starts_with("glance"));
-        site.wait(600.0);
+        site.wait(59.0);
         assert_eq!(site.bind("a", "right"), "slot/3 send");
+        site.wait(600.0);
+        assert_eq!(site.bind("a", "right"), much_later);
     }
 }
 
