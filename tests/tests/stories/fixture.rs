@@ -8,10 +8,11 @@ use bindproxy_tests::forwarder::Forwarder;
 use bindproxy_tests::front::Front;
 use bindproxy_tests::ldap::{Connection, Frame};
 use bindproxy_tests::request;
+use bindproxy_tests::wait::{self, PATIENCE};
 use parking_lot::Mutex;
 
 use crate::directory::{Counter, Directory};
-use crate::oracle::history::SLOW;
+use crate::oracle::history::{Login, SLOW};
 use crate::proxies::Proxies;
 use crate::setup::{SPRAYED_NAMES, Setup};
 use crate::tap::{Span, Tap};
@@ -103,6 +104,25 @@ impl<'d> Fixture<'d> {
 
     pub(crate) fn login(&self, way: Way, password: &str) -> u32 {
         self.bind(way, password).code()
+    }
+
+    /// Sends the passwords in this order, each on a connection of its own, without waiting for an answer in between.
+    pub(crate) fn login_in_order(&self, way: Way, passwords: Vec<String>) -> Vec<Login> {
+        let accepted = || self.proxies.member(way.member).metric("bindproxy_connections_accepted_total", &[]);
+        let expected = accepted() + passwords.len() as f64;
+        let mut clients: Vec<_> = passwords.iter().map(|_| self.connect(way)).collect();
+        wait::until_true("the connections", PATIENCE * 3, || accepted() >= expected);
+        let began = self.tap.now();
+        for (client, password) in clients.iter_mut().zip(&passwords) {
+            client.send(&request::message(1, &request::bind(self.name(way), password)));
+        }
+        let mut logins = Vec::new();
+        for (client, password) in clients.iter_mut().zip(passwords) {
+            let code = client.frame().code();
+            let span = Span { began, ended: self.tap.now() };
+            logins.push(Login { password, source: way.source, code, span, had_reader: self.tap.has_reader() });
+        }
+        logins
     }
 
     /// Tries a password for names that are not the account's. The tap forgets them.

@@ -16,7 +16,7 @@ use crate::fixture::{FIRST_PASSWORD, Fixture, Place, SETTLED, Way};
 use crate::oracle::history::{Event, History, Login, SLOW};
 use crate::oracle::{self, Batch, Said};
 use crate::setup::{CHECK_SECONDS, Rights};
-use crate::story::{Attack, Manner, ReaderOutage, Step, Story};
+use crate::story::{Attack, LuckyBurst, Manner, ReaderOutage, Step, Story};
 
 /// A person's, between two tries.
 pub(crate) const PAUSE: Duration = Duration::from_millis(1_300);
@@ -69,6 +69,7 @@ pub(crate) fn play(directory: &'static dyn Directory, user: &str, story: &Story)
     coverage.add_judged(play.history.logins.len() - slow - unread);
     coverage.add_excused("no reader account", unread);
     coverage.add_excused("slow", slow);
+    coverage.add_excused("bursts after a late first read", play.history.late_first_reads);
     Ok(Played { coverage, logins: play.logins, checked: play.checked, stopped: play.history.stopped })
 }
 
@@ -120,6 +121,7 @@ impl Play {
                 let guesses = (0..count).map(|number| (way, format!("guess-{}", self.logins + number)));
                 self.send_all(guesses.collect(), true)?;
             }
+            Step::LuckyBurst(burst) => self.lucky_burst(burst)?,
             Step::Attack(attack) => self.attack(attack)?,
             Step::ReaderOutage(outage) => self.reader_outage(outage)?,
             Step::Spray(way) => {
@@ -222,6 +224,24 @@ impl Play {
         Ok(())
     }
 
+    fn lucky_burst(&mut self, LuckyBurst { way, place }: LuckyBurst) -> Result<(), String> {
+        let count = self.more_than_limit();
+        let place = place.unwrap_or(count);
+        let mut passwords: Vec<_> = (0..count + 4).map(|number| format!("guess-{}", self.logins + number)).collect();
+        passwords.insert(place, self.history.right_password().to_owned());
+        self.fixture.tap.slow_reads_down();
+        let logins = self.fixture.login_in_order(way, passwords);
+        let forwarded = self.fixture.tap.take();
+        let reading = self.fixture.tap.timed(|| self.fixture.counter());
+        self.lines.push(format!("{:6.2}   behind {place} guesses: {:?}", reading.1.ended, logins[place]));
+        self.lines.extend(forwarded.iter().map(|asked| format!("{:6.2}     {asked:?}", asked.span.began)));
+        self.logins += logins.len();
+        let batch = Batch { logins, forwarded, reading, said: self.said(false, reading.0) };
+        let said = Said { too_many_guesses: self.fixture.proxies.unprotected("too_many_guesses") > 0.0, ..batch.said };
+        self.checked += oracle::judge_lucky_burst(&mut self.history, Batch { said, ..batch }, place)?;
+        Ok(())
+    }
+
     /// Returns a number of guesses that exceeds the limit, even if the owner's login and the end of a window add to it.
     fn more_than_limit(&self) -> usize {
         let setup = &self.fixture.setup;
@@ -278,6 +298,7 @@ impl Play {
             safe: said_safe_before || counter.has_locked && proxies.say_safe(),
             last_attempt: counter.has_locked && proxies.unprotected("last_attempt") > 0.0,
             too_little_room: counter.has_locked && proxies.name_too_little_room(),
+            too_many_guesses: counter.has_locked && proxies.unprotected("too_many_guesses") > 0.0,
             too_many_logins: counter.has_locked && proxies.too_many_logins() > 0.0 && !proxies.say_safe(),
         }
     }

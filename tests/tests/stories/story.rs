@@ -35,6 +35,7 @@ pub(crate) enum Step {
         way: Way,
         count: usize,
     },
+    LuckyBurst(LuckyBurst),
     Attack(Attack),
     ReaderOutage(ReaderOutage),
     /// A guess fails for other names, and is then tried for the account.
@@ -64,6 +65,15 @@ pub(crate) enum Step {
     Wait {
         milliseconds: u64,
     },
+}
+
+/// A guesser sends more passwords at once than the limit allows, and one of them is right. Meanwhile the directory answers
+/// one read after the other. No step may follow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LuckyBurst {
+    pub(crate) way: Way,
+    /// The number of guesses before the right password. `None`: more than the limit allows.
+    pub(crate) place: Option<usize>,
 }
 
 /// The reader account is taken away, the owner logs in, and it is given back.
@@ -142,8 +152,25 @@ impl Story {
         if is_protected && !setup.refuses_sprays && random.random_bool(0.25) {
             add_reader_outage(random, &mut steps);
         }
+        if is_protected && !setup.refuses_sprays && random.random_bool(0.25) {
+            add_lucky_burst(random, &mut steps);
+        }
         Self { default, setup, steps }
     }
+}
+
+fn add_lucky_burst(random: &mut ChaCha8Rng, steps: &mut Vec<Step>) {
+    let way = way(random);
+    let was_never_read = random.random_bool(0.6);
+    if was_never_read {
+        let outage = ReaderOutage { way, has_restart: random.random_bool(0.5), has_typing_error: false };
+        *steps = vec![Step::ReaderOutage(outage)];
+    } else {
+        steps.push(Step::Login(way));
+    }
+    let guesser = Way { source: random.random_range(0..3), ..way };
+    let place = *[None, None, None, None, Some(0), Some(3)].choose(random).unwrap();
+    steps.push(Step::LuckyBurst(LuckyBurst { way: guesser, place }));
 }
 
 fn add_reader_outage(random: &mut ChaCha8Rng, steps: &mut Vec<Step>) {

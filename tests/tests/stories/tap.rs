@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use bindproxy::codec::{build, code, op};
 use bindproxy_tests::front::{Request, Script, Server};
@@ -30,11 +31,19 @@ pub(crate) struct Tap {
     administrator: &'static str,
     logins: Mutex<Vec<Forwarded>>,
     has_reader: AtomicBool,
+    /// The time that each read takes, during which the others wait.
+    read_time: Mutex<Duration>,
 }
 
 impl Tap {
     pub(crate) fn new(administrator: &'static str) -> Self {
-        Self { watch: Stopwatch::start(), administrator, logins: Mutex::default(), has_reader: AtomicBool::new(true) }
+        Self {
+            watch: Stopwatch::start(),
+            administrator,
+            logins: Mutex::default(),
+            has_reader: AtomicBool::new(true),
+            read_time: Mutex::default(),
+        }
     }
 
     /// Refuses the reader account as a disabled one, and ends its sessions. The directory cannot do that, because other
@@ -45,6 +54,10 @@ impl Tap {
 
     pub(crate) fn give_reader_back(&self) {
         self.has_reader.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn slow_reads_down(&self) {
+        *self.read_time.lock() = Duration::from_millis(30);
     }
 
     pub(crate) fn has_reader(&self) -> bool {
@@ -77,6 +90,10 @@ impl Script for Tap {
             if request.op() == op::SEARCH_REQUEST && server.bound_as.contains("=reader-") {
                 return Err(io::ErrorKind::ConnectionAborted.into());
             }
+        }
+        if request.op() == op::SEARCH_REQUEST {
+            let read_time = self.read_time.lock();
+            std::thread::sleep(*read_time);
         }
         let (answers, span) = self.timed(|| server.pass(request));
         let answers = answers?;

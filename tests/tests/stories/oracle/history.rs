@@ -87,6 +87,8 @@ pub(crate) struct History {
     pub(crate) locks_elsewhere: Vec<Span>,
     /// The refusals of the right password that only the limit on guessing excuses.
     pub(crate) stopped: usize,
+    /// The bursts that were left to the directory, because the first read of the account was late.
+    pub(crate) late_first_reads: usize,
 }
 
 impl History {
@@ -107,6 +109,7 @@ impl History {
             may_be_distrusted: false,
             locks_elsewhere: Vec::new(),
             stopped: 0,
+            late_first_reads: 0,
         }
     }
 

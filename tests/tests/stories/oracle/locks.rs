@@ -2,8 +2,9 @@
 //! report "safe".
 
 use super::Said;
-use super::history::{Event, Failure, History};
+use super::history::{Event, Failure, History, Login, SLOW};
 use crate::setup::Rights;
+use crate::tap::Forwarded;
 
 /// Judges a lock that came about through the proxies.
 pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
@@ -39,6 +40,14 @@ pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
         return Err("the account is locked, and bindproxy_lockout_safe was 1".to_owned());
     }
     Ok(())
+}
+
+/// Returns true if the proxies have left this burst to the directory for the reason that the manual admits, and have said
+/// so: the owner's last login had no read, and no guess was forwarded before the time for one was over.
+pub(super) fn was_first_read_late(history: &History, burst: &[Login], forwarded: &[Forwarded], said: Said) -> bool {
+    let Some(last_login) = history.logins.iter().rfind(|login| login.code == 0) else { return false };
+    let began = burst.iter().map(|login| login.span.began).fold(f64::MAX, f64::min);
+    said.too_many_guesses && !last_login.had_reader && forwarded.iter().all(|asked| asked.span.began > began + SLOW)
 }
 
 /// Returns true if a lock by concurrent logins has one of the two causes that the manual admits, and the proxies have

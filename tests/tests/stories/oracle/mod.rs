@@ -31,6 +31,8 @@ pub(crate) struct Said {
     pub(crate) too_many_logins: bool,
     /// Whether a metric says that the last good password was forwarded although its failure could lock the account.
     pub(crate) last_attempt: bool,
+    /// Whether a metric says that guesses were left to the directory.
+    pub(crate) too_many_guesses: bool,
 }
 
 /// Adds logins to the history that all used one password while it was being changed. The error names the broken
@@ -53,14 +55,38 @@ pub(crate) fn judge_rotation(history: &mut History, batch: Batch) -> Result<(), 
     Ok(())
 }
 
-/// Adds the batch to the history. The error names the promise that it breaks.
-pub(crate) fn judge(history: &mut History, batch: Batch) -> Result<(), String> {
-    let Batch { logins, forwarded, reading: (counter, read), said } = batch;
+/// Judges a burst that has the right password at this place, and ends the story. Returns how many of the guesses before it
+/// are known to have been checked.
+pub(crate) fn judge_lucky_burst(history: &mut History, batch: Batch, place: usize) -> Result<usize, String> {
+    let Batch { logins, forwarded, reading: (counter, _), said } = batch;
+    judge_successes(&logins, &forwarded)?;
+    if locks::was_first_read_late(history, &logins, &forwarded, said) {
+        history.late_first_reads += 1;
+        return Ok(0);
+    }
+    forwarded.into_iter().for_each(|asked| history.note_forwarded(asked, &logins));
+    if counter.has_locked && history.locked.is_none() {
+        locks::judge(history, said)?;
+    }
+    // The first and the last guess tell when a prevented lock can have begun, and for how long the burst has lasted.
+    history.logins.extend(logins.first().into_iter().chain(logins.last()).cloned());
+    guessing::judge_run(history, &logins[..place], logins[place].code == 0)
+}
+
+fn judge_successes(logins: &[Login], forwarded: &[Forwarded]) -> Result<(), String> {
     for login in logins.iter().filter(|login| login.code == 0) {
         if !forwarded.iter().any(|asked| asked.password == login.password && asked.code == 0) {
             return Err(format!("{} was let in without the directory", login.password));
         }
     }
+    Ok(())
+}
+
+/// Adds the batch to the history. The error names the promise that it breaks.
+pub(crate) fn judge(history: &mut History, batch: Batch) -> Result<(), String> {
+    let Batch { logins, forwarded, reading: (counter, read), said } = batch;
+    judge_successes(&logins, &forwarded)?;
+    let was_first_read_late = locks::was_first_read_late(history, &logins, &forwarded, said);
     let held_back = |login: &&Login| forwarded.iter().all(|asked| asked.password != login.password);
     let owner = logins.iter().filter(held_back).find(|login| login.password == history.right_password());
     for asked in forwarded.iter().cloned() {
@@ -73,7 +99,11 @@ pub(crate) fn judge(history: &mut History, batch: Batch) -> Result<(), String> {
         }
     }
     if counter.has_locked && history.locked.is_none() {
-        locks::judge(history, said)?;
+        if was_first_read_late {
+            history.late_first_reads += 1;
+        } else {
+            locks::judge(history, said)?;
+        }
         history.note_lock(read.ended);
     }
     history.note_reading(counter, read);
