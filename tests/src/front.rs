@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use bindproxy::codec::bind_request::{self, Authentication};
-use bindproxy::codec::{element, frame, op};
+use bindproxy::codec::{edit, element, frame, op};
 
 use crate::ldap::{Connection, Endpoint, Frame};
 use crate::{ber, ports, request, socket};
@@ -98,6 +98,10 @@ impl Request {
         let bind = bind_request::parse(&self.octets, &self.peek).ok()?;
         let Authentication::Simple(password) = bind.authentication else { return None };
         (!password.is_empty()).then(|| (text(bind.name), text(password)))
+    }
+
+    pub fn has_control(&self, oid: &str) -> bool {
+        edit::has_control(&self.octets, &self.peek, oid.as_bytes())
     }
 
     /// Returns true for a search that names the attribute, or wants all.

@@ -32,6 +32,8 @@ const PROGRAMS: [&str; 2] = ["/usr/sbin/slapd", "/usr/sbin/slapadd"];
 pub struct Settings {
     /// `ppolicy_use_lockout`: a locked account shows in the password policy response.
     pub shows_lockout: bool,
+    /// `ppolicy_send_netscape_controls`: an expired password shows to clients that ask for no password policy response.
+    pub sends_netscape_controls: bool,
     /// `allow bind_v2`.
     pub allows_version_2: bool,
     /// `TLSVerifyClient demand`: no TLS without a certificate of the client.
@@ -408,6 +410,7 @@ fn launch(
 fn configuration(directory: &Path, settings: &Settings) -> String {
     let directory = directory.display();
     let lockout = if settings.shows_lockout { "ppolicy_use_lockout" } else { "" };
+    let netscape = if settings.sends_netscape_controls { "ppolicy_send_netscape_controls true" } else { "" };
     let certificates = if settings.demands_certificates { "demand" } else { "try" };
     let sync_module = if settings.provides_sync { "moduleload syncprov" } else { "" };
     let sync = if settings.provides_sync { "overlay syncprov" } else { "" };
@@ -510,6 +513,7 @@ access to attrs=userPassword by self write by anonymous auth by * none
 overlay ppolicy
 ppolicy_default cn=default,ou=policies,{SUFFIX}
 {lockout}
+{netscape}
 {sync}
 {sort}
 {most_views}

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::{Directory, DirectoryTime, policy_discovery};
+use bindproxy_core::account::{Directory, DirectoryTime, Kind, policy_discovery, system_accounts};
 use bindproxy_help_desk::api::{CheckFinding, CheckReport, CheckResult};
 use bindproxy_help_desk::words::rfc3339;
 use tokio::task::JoinError;
@@ -212,6 +212,9 @@ async fn check_server(
                 if let Some(permit) = permits.try_take() {
                     findings.extend(failing_searches(dialer, target, permit, reader, limit).await);
                 }
+                if let Some(permit) = permits.try_take() {
+                    findings.extend(hidden_system_accounts(dialer, target, permit, reader, &surveyed, limit).await);
+                }
                 directory = Some(surveyed);
                 if let Some(permit) = permits.try_take().filter(|_| !named.is_empty()) {
                     let missing = async {
@@ -272,6 +275,32 @@ async fn failing_searches(
         "`explain`, `offenders --locked`, the status page and audit events can miss people or locks: {problem}"
     );
     Some(CheckFinding::warning(format!("searches at {}", target.name), &message))
+}
+
+/// Looks for an application's account at FreeIPA. A site may have none, so this is only a warning.
+async fn hidden_system_accounts(
+    dialer: &Dialer,
+    target: &Arc<Target>,
+    permit: Permit,
+    reader: &Reader,
+    directory: &Directory,
+    limit: Duration,
+) -> Option<CheckFinding> {
+    if directory.kind != Kind::FreeIpa {
+        return None;
+    }
+    let base = directory.base_dns.first()?;
+    let search = system_accounts::search(base)?;
+    let found = unpooled_reads::ask(dialer, target, permit, reader, |_| vec![search], limit).await.ok()?;
+    if found.entries.iter().any(system_accounts::is_readable) {
+        return None;
+    }
+    let message = format!(
+        "none can be read below cn=sysaccounts, so the proxy cannot tell that FreeIPA never locks them, and softLockout \
+         can refuse their right passwords; if applications log in with such accounts, add this permission: {}",
+        system_accounts::permission(base)
+    );
+    Some(CheckFinding::warning(format!("system accounts of {}", target.name), &message))
 }
 
 /// Says what the soft lockout sends under the strictest policy, and how many guesses that allows.

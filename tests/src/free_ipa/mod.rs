@@ -1,10 +1,12 @@
 //! A scripted FreeIPA, because Debian has no server: a real 389 DS with FreeIPA's tree and attributes, and a program
 //! before it that does what FreeIPA's plugins do.
 
+mod grace;
 mod plugins;
 
 use std::sync::OnceLock;
 
+pub use self::grace::{EXPIRED_CONTROL, EXPIRED_TEXT};
 use self::plugins::Plugins;
 pub use self::plugins::time_after;
 use crate::directory_server_389::{DirectoryServer389, MANAGER, MANAGER_PASSWORD};
@@ -15,6 +17,8 @@ use crate::request::Change;
 pub const SUFFIX: &str = "dc=example,dc=org";
 pub const USERS: &str = "cn=users,cn=accounts,dc=example,dc=org";
 pub const COMPAT_USERS: &str = "cn=users,cn=compat,dc=example,dc=org";
+/// Every bound account sees them in part, without `nsUniqueId`.
+pub const SYSTEM_ACCOUNTS: &str = "cn=sysaccounts,cn=etc,dc=example,dc=org";
 /// The policies stand below it.
 pub const REALM: &str = "cn=EXAMPLE.ORG,cn=kerberos,dc=example,dc=org";
 /// As after an installation: 6 failures, within 60 s, lock for 600 s.
@@ -30,7 +34,7 @@ pub const LOGIN_ATTRIBUTES: &str =
     "krbLoginFailedCount || krbLastFailedAuth || krbLastSuccessfulAuth || krbLastAdminUnlock || krbPwdPolicyReference";
 /// The permission "System: Read Group Password Policy".
 pub const POLICY_ATTRIBUTES: &str =
-    "krbPwdMaxFailure || krbPwdFailureCountInterval || krbPwdLockoutDuration || krbMaxPwdLife";
+    "krbPwdMaxFailure || krbPwdFailureCountInterval || krbPwdLockoutDuration || krbMaxPwdLife || passwordGraceLimit";
 
 #[derive(Debug)]
 pub struct FreeIpa {
@@ -87,6 +91,25 @@ impl FreeIpa {
         dn
     }
 
+    /// Adds the account of an application, which is no Kerberos principal. Returns its DN.
+    pub fn add_system_account(&self, uid: &str, password: &str) -> String {
+        let dn = format!("uid={uid},{SYSTEM_ACCOUNTS}");
+        let classes = [("objectClass", "account"), ("objectClass", "simpleSecurityObject")];
+        front::add(&mut self.admin(), &dn, &[classes, [("uid", uid), ("userPassword", password)]].concat());
+        dn
+    }
+
+    /// Gives an account the permission that the command `ipa permission-add` in `text` describes.
+    pub fn permit_as_printed(&self, reader: &str, text: &str) {
+        let (_, rest) = text.split_once("ipa permission-add").expect("the command");
+        let (options, _) = rest.split_once(';').expect("its end");
+        let values =
+            |option: &str| options.split_whitespace().filter_map(|it| it.strip_prefix(option)).collect::<Vec<_>>();
+        let rule = reading(&values("--attrs=").join(" || "), reader);
+        let rule = rule.replace("read,search,compare", &values("--right=").join(","));
+        self.server.modify(values("--subtree=")[0], &[(Change::Add, "aci", &[rule.as_bytes()])]);
+    }
+
     /// Adds a policy, and returns the DN for `krbPwdPolicyReference`.
     pub fn add_policy(&self, name: &str, failures: u32, interval_seconds: u64, lock_seconds: u64) -> String {
         add_policy(&mut self.admin(), name, [failures.into(), interval_seconds, lock_seconds])
@@ -118,7 +141,7 @@ fn install(server: &DirectoryServer389) {
     front::replace(&mut admin, "cn=config", &off);
     extend_schema(server);
     let containers = ["cn=accounts", "cn=compat", "cn=kerberos", "cn=etc"].map(|name| format!("{name},{SUFFIX}"));
-    for dn in containers.iter().map(String::as_str).chain([USERS, COMPAT_USERS]) {
+    for dn in containers.iter().map(String::as_str).chain([USERS, COMPAT_USERS, SYSTEM_ACCOUNTS]) {
         front::add(&mut admin, dn, &[("objectClass", "nsContainer")]);
     }
     front::add(&mut admin, REALM, &[("objectClass", "krbRealmContainer")]);
@@ -144,6 +167,7 @@ fn add_policy(admin: &mut Connection, name: &str, values: [u64; 3]) -> String {
         ("krbPwdMaxFailure", &failures),
         ("krbPwdFailureCountInterval", &interval),
         ("krbPwdLockoutDuration", &lock),
+        ("passwordGraceLimit", "-1"),
     ];
     front::add(admin, &dn, &attributes);
     dn
@@ -177,7 +201,8 @@ fn extend_schema(server: &DirectoryServer389) {
     ];
     let (mut types, mut definitions) = (Vec::new(), Vec::new());
     for (class, kind, attributes) in classes {
-        for (name, syntax) in attributes {
+        // 389 DS has that one already.
+        for (name, syntax) in attributes.iter().filter(|(name, _)| *name != "passwordGraceLimit") {
             types.push(format!("( 2.999.1.{} NAME '{name}' {syntax} )", types.len()));
         }
         let names = attributes.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(" $ ");

@@ -1,5 +1,5 @@
-//! What FreeIPA adds to 389 DS: the lockout (`ipa_lockout.c`), the time of a password's change (`ipa-pwd-extop`), the
-//! names of the compat tree, and its signs in the rootDSE.
+//! What FreeIPA adds to 389 DS: the lockout (`ipa_lockout.c`), grace logins (`ipa_graceperiod.c`), the times of a
+//! password's change and expiry (`ipa-pwd-extop`), the names of the compat tree, and its signs in the rootDSE.
 
 use std::io;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 use bindproxy::codec::{build, element, op};
 use parking_lot::Mutex;
 
-use super::{CONFIGURATION, GLOBAL_POLICY, USERS};
+use super::{CONFIGURATION, GLOBAL_POLICY, USERS, grace};
 use crate::front::{self, Entry, Request, Script, Server};
 use crate::ldap::Connection;
 use crate::request;
@@ -21,6 +21,9 @@ const MOMENT: Duration = Duration::from_millis(25);
 const LATE_EVERY: usize = 3;
 
 const UNWILLING_TO_PERFORM: u32 = 53;
+
+const USED_GRACE_LOGINS: &str = "passwordGraceUserTime";
+const PASSWORD_LIFE_SECONDS: i64 = 90 * 86_400;
 
 pub(super) struct Plugins(Mutex<Books>);
 
@@ -46,8 +49,9 @@ impl Plugins {
             server.pass(&request.bind_as("", ""))?;
             return Ok(build::bind_response(request.message_id(), UNWILLING_TO_PERFORM, text));
         }
-        let answers = server.pass(&request)?;
-        let (mut books, dn, failed) = (self.0.lock(), account.entry.dn, answers.result().code() != 0);
+        let (answer, failed) = self.check_password(&request, &account, server)?;
+        let mut books = self.0.lock();
+        let dn = account.entry.dn;
         books.catch_up(Some(&dn));
         books.failures += usize::from(failed);
         if failed && books.failures.is_multiple_of(LATE_EVERY) {
@@ -55,7 +59,22 @@ impl Plugins {
         } else {
             books.count(&dn, failed);
         }
-        Ok(answers.octets())
+        Ok(answer)
+    }
+
+    /// Returns the answer, and whether it is a refusal.
+    fn check_password(&self, bind: &Request, account: &Account, server: &mut Server) -> io::Result<(Vec<u8>, bool)> {
+        let grace_logins = account.grace_logins();
+        if grace_logins == Some(0) {
+            server.pass(&bind.bind_as("", ""))?;
+            return Ok((grace::refusal(bind), true));
+        }
+        let answers = server.pass(bind)?;
+        let code = answers.result().code();
+        let Some(logins) = grace_logins else { return Ok((answers.octets(), code != 0)) };
+        let used = account.entry.number(USED_GRACE_LOGINS) + 1;
+        front::replace(&mut self.0.lock().admin, &account.entry.dn, &[(USED_GRACE_LOGINS, &used.to_string())]);
+        Ok((grace::login(bind, code, logins - 1), code != 0))
     }
 }
 
@@ -73,8 +92,12 @@ impl Script for Plugins {
         let answers = server.pass(request)?;
         if let Some(dn) = password_set_by(request, &server.bound_as).filter(|_| answers.result().code() == 0) {
             let admin = &mut self.0.lock().admin;
-            front::replace(admin, &dn, &[("krbLastPwdChange", &time_after(0))]);
-            if !dn.eq_ignore_ascii_case(&server.bound_as) {
+            let is_reset = !dn.eq_ignore_ascii_case(&server.bound_as);
+            let now = time_after(0);
+            let expiry = if is_reset { now.clone() } else { time_after(PASSWORD_LIFE_SECONDS) };
+            let values = [("krbLastPwdChange", &*now), ("krbPasswordExpiration", &expiry), (USED_GRACE_LOGINS, "0")];
+            front::replace(admin, &dn, &values);
+            if is_reset {
                 unlock(admin, &dn);
             }
         }
@@ -134,9 +157,10 @@ pub(super) struct Account {
 impl Account {
     /// Returns `None` unless the entry is a Kerberos principal.
     pub(super) fn read(admin: &mut Connection, dn: &str) -> Option<Self> {
-        let entry = Entry::read(admin, dn, &["*"])?;
+        let entry = Entry::read(admin, dn, &["*", USED_GRACE_LOGINS])?;
         entry.values("objectClass").iter().find(|class| class.eq_ignore_ascii_case(b"krbPrincipalAux"))?;
-        let policy = Entry::read(admin, entry.text("krbPwdPolicyReference").as_deref().unwrap_or(GLOBAL_POLICY), &[])?;
+        let named = entry.text("krbPwdPolicyReference");
+        let policy = Entry::read(admin, named.as_deref().unwrap_or(GLOBAL_POLICY), &["*", "passwordGraceLimit"])?;
         let switches = admin.values(CONFIGURATION, "ipaConfigString");
         Some(Self { entry, policy, is_exempt: switches.iter().any(|switch| switch == b"KDC:Disable Lockout") })
     }
@@ -148,6 +172,15 @@ impl Account {
             return None;
         }
         Some(if self.lock_seconds() == 0 { "Entry permanently locked.\n" } else { "Too many failed logins.\n" })
+    }
+
+    /// Returns how many are left, or `None` if binds need none.
+    fn grace_logins(&self) -> Option<u8> {
+        let limit = self.policy.number("passwordGraceLimit");
+        if limit < 0 || self.entry.text("krbPasswordExpiration")? > time_after(0) {
+            return None;
+        }
+        Some(u8::try_from(limit - self.entry.number(USED_GRACE_LOGINS)).unwrap_or(0))
     }
 
     fn is_within_lock(&self) -> bool {

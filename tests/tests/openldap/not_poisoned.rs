@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use bindproxy_tests::free_ipa::EXPIRED_CONTROL;
 use bindproxy_tests::ldap::Frame;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Change, PASSWORD_POLICY};
@@ -44,6 +45,22 @@ fn the_refusal_of_an_expired_password_is_not_remembered() {
         tells_wrong: true,
         end: (Change::Replace, "pwdChangedTime", &[b"20990101000000Z"]),
     });
+}
+
+/// FreeIPA sends that control for a wrong password, also without a text.
+#[test]
+fn nor_is_it_remembered_if_it_has_the_netscape_control() {
+    let Some(slapd) = Slapd::start(&Settings { sends_netscape_controls: true, ..Settings::default() }) else { return };
+    for asks in ["Auto", "Never"] {
+        let fields = format!("requestPasswordPolicy: {asks}");
+        let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", &fields).start();
+        let dn = slapd.add_user(asks, "right");
+        slapd.modify(&dn, &[(Change::Replace, "pwdChangedTime", &[b"20200101000000Z"])]);
+        assert!(slapd.endpoint().connect().ask(&request::bind(&dn, "right")).control(EXPIRED_CONTROL).is_some());
+        assert_eq!(login(&proxy.endpoint(), &dn, "right"), 49);
+        slapd.modify(&dn, &[(Change::Replace, "pwdChangedTime", &[b"20990101000000Z"])]);
+        assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0, "{asks}");
+    }
 }
 
 /// A directory that does not tell a lock from a wrong password: the last good password of the name

@@ -69,6 +69,26 @@ fn each_missing_permission_is_named() {
         let (status, output) = check(&reading.proxy);
         assert!(status == Some(1) && output.contains(words), "{output}");
         assert!(output.contains("System: Read User Kerberos Login Attributes"), "{output}");
+        assert!(output.contains("--permissions=bindproxy; ipa role-add"), "{output}");
         assert!(reading.safety()["reason"] != "Safe" && reading.safety()["reason"] != "NoLockout");
+    }
+}
+
+#[test]
+fn with_the_permission_that_check_prints_the_account_of_an_application_is_never_held_back() {
+    let Some(ipa) = FreeIpa::shared() else { return };
+    add_account(ipa, "beside-wiki");
+    let application = ipa.add_system_account("wiki", "right");
+    let reading = reading(ipa, "wiki-reader", &[LOGIN_ATTRIBUTES, POLICY_ATTRIBUTES]);
+    let (status, output) = check(&reading.proxy);
+    assert!(status == Some(0) && output.contains("system accounts of"), "{output}");
+
+    ipa.permit_as_printed(&FreeIpa::dn("wiki-reader"), &output);
+    let (status, output) = check(&reading.proxy);
+    assert!(status == Some(0) && !output.contains("system accounts of"), "{output}");
+    reading.guess(&application, 10);
+    assert_eq!(login(&reading.proxy.endpoint(), &application, "right"), 0);
+    for reason in ["unreadable", "unresolved_name"] {
+        assert_eq!(reading.proxy.metric("bindproxy_unprotected_attempts_total", &[("reason", reason)]), 0.0);
     }
 }

@@ -5,6 +5,7 @@
 mod directory;
 mod fixture;
 mod free_ipa;
+mod grace_logins;
 mod help_desk;
 mod named;
 mod oracle;

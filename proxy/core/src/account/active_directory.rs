@@ -87,6 +87,7 @@ pub(super) fn facts<'e>(
         failures_began: last_under.and_then(|(enforced, last)| enforced.earliest_start(count?, last)),
         aged_failures: 0,
         is_edited_since_failure: false,
+        expired_password: None,
         lock,
         status: status(entry, flags.unwrap_or(0), change, now),
     })

@@ -44,6 +44,8 @@ pub struct RememberedFailure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CurrentVersion {
     version: PasswordVersion,
+    /// The version of the refusals for an expired password.
+    of_expiry: Option<PasswordVersion>,
     /// True if nothing but a change of the version can have made a wrong password right.
     is_conclusive: bool,
 }
@@ -63,23 +65,29 @@ pub(crate) fn for_ttl(version: PasswordVersion) -> PasswordVersion {
 
 impl CurrentVersion {
     /// The directory has no account of the name. It may have one at the next read.
-    pub(crate) const NOBODY: Self = Self { version: PasswordVersion::NO_ACCOUNT, is_conclusive: false };
+    pub(crate) const NOBODY: Self =
+        Self { version: PasswordVersion::NO_ACCOUNT, of_expiry: None, is_conclusive: false };
 
     /// `changes_unseen` says that the password is known to have changed under this same version.
     pub fn of(state: &AccountState, changes_unseen: bool) -> Self {
         // An unchanged version proves nothing if changes do not show, or if the entry was edited: an administrator may
         // have lifted an access rule under which OpenLDAP refused Alice's right password.
         let is_conclusive = state.shows_changes() && !changes_unseen && !state.is_edited_since_failure;
-        Self { version: state.password_version, is_conclusive }
+        let of_expiry = state.expired_password.map(|expired| expired.version(state.password_version));
+        Self { version: state.password_version, of_expiry, is_conclusive }
     }
 
     /// Returns whether a failure under `version` holds, or `None` if its TTL decides.
     #[inline]
     pub fn holds(self, version: PasswordVersion) -> Option<bool> {
-        if version == self.version && self.is_conclusive {
+        let current = match self.of_expiry {
+            Some(of_expiry) if is_same(version, of_expiry) => of_expiry,
+            Some(_) | None => self.version,
+        };
+        if version == current && self.is_conclusive {
             return Some(true);
         }
-        (!is_same(version, self.version)).then_some(false)
+        (!is_same(version, current)).then_some(false)
     }
 }
 
@@ -228,6 +236,22 @@ impl Refused<'_> {
         Retention::UntilChange(after.password_version)
     }
 
+    /// Returns for how long to repeat FreeIPA's refusal of an account that has no grace login left.
+    pub(crate) fn retention_for_expiry(&self) -> Retention {
+        // An administrator may have lifted the expiry between the bind and the read.
+        let Some(expired) = self.after.expired_password else { return Retention::Briefly };
+        if self.has_changed_meanwhile()
+            || self.before.is_some_and(|it| it.expired_password.is_some_and(|it| it != expired))
+        {
+            return Retention::Briefly;
+        }
+        let version = expired.version(self.after.password_version);
+        match expired.grace_limit {
+            Some(_) => Retention::UntilChange(version),
+            None => Retention::ForTtl(version),
+        }
+    }
+
     /// Returns true if the directory has refused the bind without checking the password.
     ///
     /// OpenLDAP answers a locked account like a wrong password, and records no failure then. If we remembered that,
@@ -304,6 +328,7 @@ pub(crate) mod tests {
             doubtful_failures: 0,
             failures_began: None,
             is_edited_since_failure: false,
+            expired_password: None,
             lock,
             status: AccountStatus::Usable,
             directory,

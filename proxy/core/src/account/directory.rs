@@ -6,6 +6,7 @@ use bindproxy_status::UnprotectedReason;
 
 use super::clock::ClockLead;
 use super::expiry::ExpiryPolicy;
+use super::grace::GraceLimits;
 use super::kind::Kind;
 use super::lockout::{Lockout, LockoutPolicy};
 use super::policy::{self, Policies};
@@ -23,6 +24,8 @@ pub struct Directory {
     pub policies: Policies,
     /// The password policies of OpenLDAP whose ages can be read. The other directories work out expiry themselves.
     pub expiry: Vec<ExpiryPolicy>,
+    /// Those of FreeIPA.
+    pub grace_limits: GraceLimits,
     /// The reason if the reader account can read no account at all.
     pub readable: Result<(), Unreadable>,
     /// What the policy discovery has found to be hidden or unknown, for at least one account.
@@ -76,6 +79,7 @@ impl Directory {
             lockout: configured,
             policies: Policies { configured, ..Policies::default() },
             expiry: Vec::new(),
+            grace_limits: GraceLimits::default(),
             readable: Ok(()),
             gaps: BTreeSet::new(),
             hides_policy_references: false,

@@ -66,6 +66,7 @@ pub(super) fn facts<'e>(
         failures_began: policy.enforced.limits().zip(reset).and_then(began),
         aged_failures: 0,
         is_edited_since_failure: false,
+        expired_password: None,
         lock: lock(visible, policy, count, now),
         status,
     })

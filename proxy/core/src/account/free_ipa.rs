@@ -6,7 +6,7 @@ use bindproxy_codec::search::Entry;
 
 use super::lockout::{AccountPolicy, Lockout, LockoutPolicy, some_unless_zero};
 use super::policy::{self, AppliedPolicy, PasswordPolicy};
-use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, Unreadable};
+use super::state::{AccountStatus, EntryFacts, ExpiredPassword, Lock, PasswordChange, UnknownStatus, Unreadable};
 use super::time::DirectoryTime;
 use super::visible_entry::VisibleEntry;
 
@@ -25,12 +25,14 @@ pub(super) const STATE_ATTRIBUTES: &[&str] = &[
 pub(super) const POLICY_ATTRIBUTES: &[&str] =
     &["krbPwdMaxFailure", "krbPwdFailureCountInterval", "krbPwdLockoutDuration"];
 pub(super) const POLICY_REFERENCE: &str = "krbPwdPolicyReference";
+pub(super) const GRACE_LIMIT: &str = "passwordGraceLimit";
 pub(super) const OPTIONAL_ATTRIBUTES: &[&str] =
     &["krbLastPwdChange", "krbLoginFailedCount", "krbLastFailedAuth", "krbLastAdminUnlock", POLICY_REFERENCE];
 
 pub(super) fn facts(
     visible: VisibleEntry<'_>,
     policy: AppliedPolicy,
+    expired_password: Option<ExpiredPassword>,
     now: DirectoryTime,
 ) -> Result<EntryFacts<'_>, Unreadable> {
     let id = ["ipaUniqueID", "nsUniqueId"].into_iter().find_map(|name| visible.entry.values(name).first());
@@ -60,7 +62,8 @@ pub(super) fn facts(
         aged_failures: 0,
         is_edited_since_failure: false,
         lock,
-        status: status(visible, now),
+        status: status(visible, expired_password, now),
+        expired_password,
     })
 }
 
@@ -86,14 +89,15 @@ fn lock(visible: VisibleEntry<'_>, policy: AppliedPolicy, count: u32, now: Direc
     }
 }
 
-fn status(visible: VisibleEntry<'_>, now: DirectoryTime) -> AccountStatus {
-    let is_past = |name| visible.time(name).is_some_and(|end| end <= now);
+fn status(visible: VisibleEntry<'_>, expired_password: Option<ExpiredPassword>, now: DirectoryTime) -> AccountStatus {
     if visible.entry.has_value("nsAccountLock", "true") {
         AccountStatus::Disabled
-    } else if is_past("krbPrincipalExpiration") {
+    } else if visible.time("krbPrincipalExpiration").is_some_and(|end| end <= now) {
         AccountStatus::Expired
-    } else if !is_past("krbPasswordExpiration") {
+    } else if expired_password.is_none() {
         AccountStatus::Usable
+    } else if expired_password.is_some_and(|expired| expired.grace_limit.is_none()) {
+        AccountStatus::Unsure(UnknownStatus::Hidden(GRACE_LIMIT))
     } else if visible.time("krbPasswordExpiration") == visible.time("krbLastPwdChange") {
         // A password that an administrator has set expires at once.
         AccountStatus::MustChangePassword

@@ -1,7 +1,7 @@
 //! The access rules that let an account read the state of the others, ready to be copied.
 
-use super::directory_server_389;
 use super::kind::Kind;
+use super::{directory_server_389, system_accounts};
 
 /// Returns what to do at the directory so that `reader` can read the state of accounts. Empty means anonymous.
 pub fn advice(kind: Kind, reader: &str) -> String {
@@ -75,11 +75,13 @@ pub fn rule(kind: Kind, reader: &str) -> String {
                 .concat(),
             reader,
         ),
-        Kind::FreeIpa => "ipa privilege-add bindproxy; ipa privilege-add-permission bindproxy \
-                          --permissions='System: Read User Kerberos Login Attributes' \
-                          --permissions='System: Read Group Password Policy'; ipa role-add bindproxy; \
-                          ipa role-add-privilege bindproxy --privileges=bindproxy"
-            .to_owned(),
+        Kind::FreeIpa => format!(
+            "ipa privilege-add bindproxy; ipa privilege-add-permission bindproxy \
+             --permissions='System: Read User Kerberos Login Attributes' \
+             --permissions='System: Read Group Password Policy'; {}; ipa role-add bindproxy; \
+             ipa role-add-privilege bindproxy --privileges=bindproxy",
+            system_accounts::permission(reader)
+        ),
         Kind::ActiveDirectory => format!("dsacls DOMAIN_DN /I:S /G \"{reader}:RP;;user\""),
     }
 }

@@ -13,6 +13,7 @@ pub mod directory;
 mod directory_server_389;
 pub mod expiry;
 mod free_ipa;
+pub mod grace;
 pub mod grant;
 pub mod guess_rate;
 mod kind;
@@ -26,6 +27,7 @@ pub mod policy_discovery;
 pub mod read;
 pub mod safety;
 pub mod state;
+pub mod system_accounts;
 pub mod time;
 pub mod visible_entry;
 

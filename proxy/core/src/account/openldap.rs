@@ -72,6 +72,7 @@ pub(super) fn facts<'e>(
         // slapd moves `modifyTimestamp` with each failure, and when it clears them. So a later time than the last
         // failure's is somebody's edit.
         is_edited_since_failure: last_failure.is_some() && visible.time("modifyTimestamp") > last_failure,
+        expired_password: None,
         lock: if honours_locks { lock(visible, lock_time, now) } else { Lock::Open },
         status: status(entry, honours_locks, directory, now),
     })

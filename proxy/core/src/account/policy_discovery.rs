@@ -277,6 +277,16 @@ pub fn policies(directory: &Directory, root: &Entry) -> Vec<Search> {
     below(&bases, &filter, read::policy_attributes(directory.kind), MAX_POLICIES)
 }
 
+/// Returns the searches for the grace limits of FreeIPA. They are no part of [`policies`]: they hold also where the lockout
+/// is turned off, and a policy that hides its limit can still be read.
+pub fn grace_limits(directory: &Directory, root: &Entry) -> Vec<Search> {
+    let policies = Filter::equals("objectClass", "krbPwdPolicy");
+    match directory.kind {
+        Kind::FreeIpa => below(&suffixes(root), &policies, &[free_ipa::GRACE_LIMIT], MAX_POLICIES),
+        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::ActiveDirectory => Vec::new(),
+    }
+}
+
 /// Returns the searches for entries that name a policy, each in its only attribute. They find the policies that the
 /// reader account cannot list, but may have to look at every entry.
 pub fn references(directory: &Directory) -> Vec<Search> {

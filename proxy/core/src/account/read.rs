@@ -159,10 +159,11 @@ pub fn reading(visible: VisibleEntry<'_>, directory: &Directory, now: DirectoryT
         is_edited_since_failure,
         lock,
         status,
+        expired_password,
     } = match kind {
         Kind::OpenLdap => openldap::facts(visible, policy, directory, now),
         Kind::DirectoryServer389 => directory_server_389::facts(visible, policy, directory, now),
-        Kind::FreeIpa => free_ipa::facts(visible, policy, now),
+        Kind::FreeIpa => free_ipa::facts(visible, policy, directory.grace_limits.expired_password(visible, now), now),
         Kind::ActiveDirectory => active_directory::facts(visible, policy, directory, now),
     }?;
     let gaps = [
@@ -188,6 +189,7 @@ pub fn reading(visible: VisibleEntry<'_>, directory: &Directory, now: DirectoryT
         is_edited_since_failure,
         lock,
         status: gap.filter(|_| is_unsure).map_or(status, |gap| AccountStatus::Unsure(UnknownStatus::Gap(gap))),
+        expired_password,
         policy: policy.enforced,
         directory: kind,
         server: None,

@@ -37,6 +37,7 @@ pub(super) struct EntryFacts<'e> {
     pub(super) is_edited_since_failure: bool,
     pub(super) lock: Lock,
     pub(super) status: AccountStatus,
+    pub(super) expired_password: Option<ExpiredPassword>,
 }
 
 /// The state of an account at one moment.
@@ -65,6 +66,7 @@ pub struct AccountState {
     pub is_edited_since_failure: bool,
     pub lock: Lock,
     pub status: AccountStatus,
+    pub expired_password: Option<ExpiredPassword>,
     pub policy: AccountPolicy,
     pub directory: Kind,
     /// The name that the server gives itself, where several behind one address may each have their own counter.
@@ -91,6 +93,14 @@ pub enum PasswordChange {
     Entry(DirectoryTime),
     /// The reader account may not see it, so the password version stays the same whatever happens.
     Hidden,
+}
+
+/// A password that has expired, under a policy of FreeIPA that may refuse it for that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExpiredPassword {
+    pub(crate) since: DirectoryTime,
+    /// `None` if the policy does not show it.
+    pub(crate) grace_limit: Option<u32>,
 }
 
 /// What keeps the right password out, besides a lock.
@@ -149,6 +159,21 @@ impl AccountState {
     }
 }
 
+impl ExpiredPassword {
+    /// Returns the version under which a refusal for this expiry is stored. It changes with the password, with the date of
+    /// the expiry and with the grace limit, each of which may let the refused password in.
+    ///
+    /// The account's own version must not change with them. Members of 0.5.0 would compute another one, and each read at
+    /// the other release would pass for a new password, which gives a guesser a new allowance. This one they do not know
+    /// either, so they forward the password, and never refuse it after the expiry was lifted.
+    pub(super) fn version(self, password: PasswordVersion) -> PasswordVersion {
+        let limit = self.grace_limit.map_or(-1, i64::from);
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(&password.bits().to_be_bytes()).update(&self.since.0.to_be_bytes()).update(&limit.to_be_bytes());
+        PasswordVersion::of_hash(&hasher.finalize())
+    }
+}
+
 impl AccountId {
     /// Creates the ID from the value that the directory uses.
     pub(super) fn of(value: &[u8]) -> Self {
@@ -177,7 +202,11 @@ impl PasswordVersion {
         if let Some(version) = version {
             hasher.update(&version.to_be_bytes());
         }
-        Self(NonZeroU64::new(u64::from_le_bytes(first(&hasher.finalize()))).unwrap_or(NonZeroU64::MAX))
+        Self::of_hash(&hasher.finalize())
+    }
+
+    fn of_hash(hash: &blake3::Hash) -> Self {
+        Self(NonZeroU64::new(u64::from_le_bytes(first(hash))).unwrap_or(NonZeroU64::MAX))
     }
 
     pub fn bits(self) -> u64 {

@@ -85,7 +85,13 @@ impl<W> BindCache<W> {
     /// one that may be shown to any name.
     pub(crate) fn usual_refusal(&self, name: &NameKey) -> Option<Arc<Verdict>> {
         let latest = self.shards.lock(name).entries.latest_answer(name);
-        latest.or_else(|| self.verdicts.lock().find(|verdict| self.classify(verdict) == VerdictClass::WrongPassword))
+        latest.or_else(|| self.general_refusal())
+    }
+
+    /// Returns an answer to a wrong password that may be shown to any name. Bob must not hear that his password has
+    /// expired because Alice's has.
+    pub(crate) fn general_refusal(&self) -> Option<Arc<Verdict>> {
+        self.verdicts.lock().find(|it| self.classify(it) == VerdictClass::WrongPassword && !it.tells_of_expiry())
     }
 
     /// Returns false for an answer with code 49 that no rule knows.

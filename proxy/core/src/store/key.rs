@@ -183,6 +183,11 @@ pub struct PasswordTags {
 }
 
 impl PasswordTags {
+    /// Returns tags under which no bind finds the password, but which still differ from one password to the next.
+    pub(crate) fn unrecognizable(self) -> Self {
+        Self { current: PasswordTag(!self.current.0), previous: None }
+    }
+
     pub fn has(self, tag: PasswordTag) -> bool {
         self.current == tag || self.previous == Some(tag)
     }

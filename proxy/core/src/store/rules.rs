@@ -36,6 +36,12 @@ impl VerdictClass {
 /// The feature by which a row of the table recognises an answer with result code 49.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AnswerPattern {
+    /// FreeIPA's answer to a wrong password while an expired one has grace logins left: no text, the Netscape "password
+    /// expired" control, and a passwordPolicyResponse without an error. OpenLDAP refuses a *right* password that has expired
+    /// with either control, but never with both.
+    FailedGraceLogin,
+    /// FreeIPA's answer to every password once the grace logins are used up.
+    NoGraceLogin,
     /// A passwordPolicyResponse with an error, or the Netscape "password expired" control.
     AccountState,
     /// Active Directory's `data XXX` in the diagnosticMessage, with this hexadecimal value.
@@ -69,9 +75,14 @@ const GOOGLE_REFUSAL: &[u8] = b"Incorrect password";
 /// nothing. With 51f and 54f, a read-only controller says that it cannot reach the one that has the password. A member of
 /// Protected Users gets 52f for every simple bind, also with a wrong password.
 ///
+/// FreeIPA counts each refusal of an expired account. After a reset by the help desk, Alice's phone would lock her out
+/// unless those are remembered, although the right password gets the same answer in the end.
+///
 /// The texts of the other directories are matched narrowly, because similar ones mean a locked or expired account.
 #[rustfmt::skip]
 const TABLE: &[(AnswerPattern, Vendors, VerdictClass)] = &[
+    (AnswerPattern::FailedGraceLogin, Vendors::Others,          VerdictClass::WrongPassword),
+    (AnswerPattern::NoGraceLogin,     Vendors::Others,          VerdictClass::WrongPassword),
     (AnswerPattern::AccountState,     Vendors::All,             VerdictClass::NotAboutPassword),
     (AnswerPattern::AdData(b"52e"),   Vendors::ActiveDirectory, VerdictClass::WrongPassword),
     (AnswerPattern::AdData(b"525"),   Vendors::ActiveDirectory, VerdictClass::WrongPasswordShort), // no such user
@@ -161,6 +172,13 @@ pub(super) fn has_built_in_text(verdict: &Verdict) -> bool {
 
 fn matches_pattern(verdict: &Verdict, pattern: AnswerPattern) -> bool {
     match pattern {
+        AnswerPattern::FailedGraceLogin => {
+            verdict.has_password_expired_control()
+                && verdict.has_password_policy_control()
+                && verdict.password_policy_error().is_none()
+                && verdict.diagnostic().is_empty()
+        }
+        AnswerPattern::NoGraceLogin => verdict.has_no_grace_login(),
         AnswerPattern::AccountState => {
             verdict.has_password_expired_control()
                 || match verdict.password_policy_error() {
@@ -289,6 +307,28 @@ mod tests {
         }
         let netscape = verdict_with(49, b"", &[control(b"2.16.840.1.113730.3.4.4", b"0")]);
         assert_eq!(rules(VerdictPreset::OpenLdap).classify(&netscape), VerdictClass::NotAboutPassword);
+    }
+
+    #[test]
+    fn the_refusals_of_an_expired_account_are_remembered_at_free_ipa_and_not_at_openldap() {
+        let netscape = || control(b"2.16.840.1.113730.3.4.4", b"0");
+        let two_logins_left = || control(oid::PASSWORD_POLICY, &[0x30, 5, 0xA0, 3, 0x81, 1, 2]);
+        let none_left = control(oid::PASSWORD_POLICY, &[0x30, 8, 0xA0, 3, 0x81, 1, 0, 0x81, 1, 0]);
+        let expired = || control(oid::PASSWORD_POLICY, &[0x30, 3, 0x81, 1, 0]);
+        for (text, controls, is_remembered) in [
+            ("", vec![two_logins_left(), netscape()], true),
+            ("Password is expired.\n", vec![none_left], true),
+            ("Password is expired.\n", vec![], true),
+            ("", vec![expired()], false),
+            ("", vec![netscape()], false),
+            ("", vec![expired(), netscape()], false),
+            ("password expired!", vec![two_logins_left(), netscape()], false),
+        ] {
+            let answer = verdict_with(49, text.as_bytes(), &controls);
+            for preset in [VerdictPreset::Auto, VerdictPreset::FreeIpa] {
+                assert_eq!(rules(preset).classify(&answer).is_wrong(), is_remembered, "{text} {controls:?}");
+            }
+        }
     }
 
     #[test]

@@ -157,9 +157,9 @@ impl<W> BindCache<W> {
                 effects.push(StoreEffect::LastGoodEnded { name });
             }
         }
-        // A former password and a used one-time code are refused for a good reason. They are no sign that the server's
-        // password backend is down, so they must not make us distrust it.
-        let is_explained = lease.is_one_time || retention.is_explained_by_state();
+        // A former or expired password and a used one-time code are refused for a good reason. They are no sign that the
+        // server's password backend is down, so they must not make us distrust it.
+        let is_explained = lease.is_one_time || retention.is_explained_by_state() || verdict.has_no_grace_login();
         self.update_trust(upstream, (name, is_explained), &mut effects, ttls, now);
         effects
     }

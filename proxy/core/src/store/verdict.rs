@@ -14,6 +14,9 @@ pub(super) const APACHE_DS_REFUSAL: &[u8] = b"INVALID_CREDENTIALS: Bind failed: 
 /// The name of the bind follows, as the client wrote it.
 const APACHE_DS_BEFORE_NAME: &[u8] = b"INVALID_CREDENTIALS: Bind failed: ERR_229 Cannot authenticate user ";
 
+/// FreeIPA's answer to every password of an account that has no grace login left.
+const FREE_IPA_EXPIRED: &[u8] = b"Password is expired.\n";
+
 /// success and saslBindInProgress (RFC 4511 section 4.1.9). They are never accepted from a peer, so that a faulty peer
 /// cannot log anyone in.
 const SUCCESS: u32 = 0;
@@ -234,6 +237,17 @@ impl Verdict {
 
     pub fn has_password_expired_control(&self) -> bool {
         self.password_expired_control
+    }
+
+    /// Returns true if FreeIPA has refused the bind for lack of a grace login. It counts that as a failure, but has not
+    /// looked at the password.
+    pub(crate) fn has_no_grace_login(&self) -> bool {
+        self.diagnostic() == FREE_IPA_EXPIRED
+    }
+
+    /// Returns true if the answer says that the account's password has expired.
+    pub(crate) fn tells_of_expiry(&self) -> bool {
+        self.password_expired_control || self.has_no_grace_login()
     }
 }
 

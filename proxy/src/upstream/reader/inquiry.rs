@@ -115,7 +115,11 @@ impl Inquiry<'_> {
         if let Some(dn) = read::unread_policy_dn(entry, &self.directory) {
             self.fetch_policy(dn).await?;
         }
-        read::reading(VisibleEntry { entry, hidden }, &self.directory, now).map_err(|cause| {
+        let visible = VisibleEntry { entry, hidden };
+        if let Some(search) = self.directory.grace_limits.search(visible, now) {
+            self.fetch_grace_limits(search).await?;
+        }
+        read::reading(visible, &self.directory, now).map_err(|cause| {
             // An account in the server's own configuration has no ID.
             let is_within =
                 |base: &String| Dn::parse(&entry.dn).zip(Dn::parse(base)).is_some_and(|(dn, base)| dn.is_within(&base));
@@ -133,6 +137,13 @@ impl Inquiry<'_> {
     pub(super) async fn fetch_policy(&mut self, dn: &str) -> Result<(), ReadError> {
         let found = self.entries(read::policy_search(dn, self.directory.kind)).await?;
         self.add_policy(dn, found.first()).await
+    }
+
+    pub(super) async fn fetch_grace_limits(&mut self, search: Search) -> Result<(), ReadError> {
+        for policy in self.entries(search).await? {
+            Arc::make_mut(&mut self.directory).grace_limits.add(&policy);
+        }
+        Ok(())
     }
 
     /// An attribute that a policy leaves out has a default, so a hidden one makes the whole policy unknown.

@@ -53,6 +53,9 @@ impl Inquiry<'_> {
                 }
             }
         }
+        for search in policy_discovery::grace_limits(&self.directory, root) {
+            self.fetch_grace_limits(search).await?;
+        }
         let mut told = Vec::new();
         if let Some(search) = policy_discovery::default_policy_search(&self.directory) {
             told = values(&self.entries(search).await?);

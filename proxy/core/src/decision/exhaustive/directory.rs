@@ -161,6 +161,7 @@ impl ModelDirectory {
             directory: self.kind,
             server: None,
             is_edited_since_failure: false,
+            expired_password: None,
             read_at: own_time(now),
         };
         Read {

@@ -18,6 +18,8 @@ pub(super) struct Answered<'a> {
     pub(super) after: Option<&'a Read>,
     /// Set if that read has found the account.
     pub(super) refused: Option<Refused<'a>>,
+    /// True if the directory refuses every password of the account, because it has no grace login left.
+    pub(super) is_for_expiry: bool,
 }
 
 type Events = Vec<(EventKind, Tick)>;
@@ -101,7 +103,8 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     /// Returns the record into which this answer goes, or `None` if it is not worth recording.
-    fn target_record(&self, Answered { sent, after, .. }: &Answered<'_>, class: VerdictClass) -> Option<TargetRecord> {
+    fn target_record(&self, answered: &Answered<'_>, class: VerdictClass) -> Option<TargetRecord> {
+        let Answered { sent, after, .. } = answered;
         let (credential, selected) = (&self.flow.credential, self.flow.admission.record_key.map(|(key, _)| key));
         let is_worth_recording = class.is_wrong() || (class.is_right() && selected.is_some());
         if !is_worth_recording || !self.flow.protection.reads_accounts() {
@@ -115,11 +118,16 @@ impl<D: Driver> FlowContext<'_, D> {
         // A name without an account needs a record only for the soft lockout, which counts its failures there.
         let is_needed =
             record_key.account().is_some() || sent.spent.is_some() || !record.has_no_attempts_since_success();
-        is_needed.then(|| TargetRecord {
-            record_key,
-            record,
-            password: self.cache.hasher().password_tags(record_key, self.secret()),
-        })
+        if !is_needed {
+            return None;
+        }
+        let mut password = self.cache.hasher().password_tags(record_key, self.secret());
+        // The failure counts, but the password may be right. Recorded as its own, it would make Alice's password stale, and
+        // that could be held back after her expiry was lifted. Members of 0.5.0 would even refuse it for a day.
+        if answered.is_for_expiry && class.is_wrong() {
+            password = password.unrecognizable();
+        }
+        Some(TargetRecord { record_key, record, password })
     }
 
     fn success_events(&self, sent: &Forwarded, TargetRecord { record_key, record, password }: &TargetRecord) -> Events {
@@ -162,7 +170,8 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     fn failure_events(&self, answered: &Answered<'_>, target: &TargetRecord, learned: &[StoreEffect]) -> Events {
-        let (&Answered { sent, after, refused }, TargetRecord { record, password, .. }) = (answered, target);
+        let &Answered { sent, after, refused, is_for_expiry } = answered;
+        let TargetRecord { record, password, .. } = target;
         let state = refused.map(|refused| refused.after).or(sent.state());
         let version = state.map(|state| state.password_version);
         let was_counted = refused.is_some_and(|refused| refused.was_counted());
@@ -199,6 +208,9 @@ impl<D: Driver> FlowContext<'_, D> {
             // one was in flight. But the read shows a change, so the password is wrong now. Without this, it would be
             // sent again and cost another failure.
             failed.validity = Validity::Settling;
+        }
+        if is_for_expiry {
+            failed.validity = Validity::ThisNameOnly;
         }
         // A success is dated one tick after it was sent, which may be later than `now`. The failure must sort after it,
         // or it would count as cleared by that login.

@@ -58,11 +58,12 @@ impl<D: Driver> FlowContext<'_, D> {
         let Some(mut lease) = self.flow.lease.take() else { return Step::Fail(FlowError::NoDirectory) };
         lease.inspect(self.driver.request().password);
         let refused = after.and_then(|after| self.refused(sent, after));
-        let retention = self.retention(after.or(sent.before.as_deref()), refused);
-        let code = match &outcome {
-            Outcome::Verdict { verdict, upstream: _ } => Some(verdict.code()),
-            Outcome::Fault => None,
+        let (code, is_for_expiry) = match &outcome {
+            Outcome::Verdict { verdict, upstream: _ } => (Some(verdict.code()), verdict.has_no_grace_login()),
+            Outcome::Fault => (None, false),
         };
+        let answered = Answered { sent, after, refused, is_for_expiry };
+        let retention = self.retention(&answered);
         let mut settled = self.cache.settle_by_state(lease, outcome, retention, self.now);
         let class = settled.class;
         if class.is_some_and(VerdictClass::is_wrong) && settled.effects.is_empty() {
@@ -71,8 +72,8 @@ impl<D: Driver> FlowContext<'_, D> {
             self.flow.shadow.note_refusal();
         }
         if let Some(class) = class {
-            self.record_answer(&Answered { sent, after, refused }, class, &mut settled.effects);
-            self.flow.spray_evidence = self.driver.sprays().and_then(|_| self.spray_evidence(sent, class));
+            self.record_answer(&answered, class, &mut settled.effects);
+            self.flow.spray_evidence = self.driver.sprays().and_then(|_| self.spray_evidence(&answered, class));
         }
         self.out.add(settled);
         let admission = &self.flow.admission;
@@ -108,24 +109,31 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     /// Returns for how long the name remembers the password, if it was wrong.
-    fn retention(&self, last_read: Option<&Read>, refused: Option<Refused<'_>>) -> Retention {
+    fn retention(&self, answered: &Answered<'_>) -> Retention {
         // Shadow mode also forwards the repetitions that `Enforce` would have answered from the cache. If their
         // failures were stored, they could raise the TTL beyond what `Enforce` would have reached.
         if self.flow.shadow.would_be_refused() == Some(true) {
             return Retention::Nothing;
         }
+        let last_read = answered.after.or(answered.sent.before.as_deref());
         if last_read.is_some_and(|read| matches!(read.found, Found::Nobody)) {
             return Retention::ForTtl(PasswordVersion::NO_ACCOUNT);
         }
-        refused.map_or(Retention::PlainTtl, |refused| refused.retention())
+        match answered.refused {
+            Some(refused) if answered.is_for_expiry => refused.retention_for_expiry(),
+            Some(refused) => refused.retention(),
+            None => Retention::PlainTtl,
+        }
     }
 
-    fn spray_evidence(&self, sent: &Forwarded, class: VerdictClass) -> Option<SprayEvidence> {
+    fn spray_evidence(&self, answered: &Answered<'_>, class: VerdictClass) -> Option<SprayEvidence> {
         match class {
             VerdictClass::Success | VerdictClass::PasswordWasRight => Some(SprayEvidence::Right),
             VerdictClass::NotAboutPassword => None,
+            // Ten new employees may all type the right first password, which has expired.
+            _ if answered.is_for_expiry => None,
             VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort => {
-                self.evidence_of_guess(sent.state().is_some_and(|state| state.lock.is_in_force()))
+                self.evidence_of_guess(answered.sent.state().is_some_and(|state| state.lock.is_in_force()))
             }
         }
     }

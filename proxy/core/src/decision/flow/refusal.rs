@@ -18,7 +18,7 @@ impl<D: Driver> FlowContext<'_, D> {
         if let Some(remembered) = self.cache.remembered(credential, now).filter(|_| evidence.is_refused_by_name()) {
             return remembered.verdict;
         }
-        let verdict = self.refusal(read.kind);
+        let verdict = self.refusal_after(read);
         if let Some((ValidFailure { failure, version }, state)) = evidence.valid_failure().zip(read.state()) {
             self.out.effects.extend(self.cache.copy_failure_to_name(credential, failure, version, &verdict, now));
             self.out.effects.extend(self.cache.link_names(credential.name, state, now));
@@ -32,7 +32,7 @@ impl<D: Driver> FlowContext<'_, D> {
     /// as long as this read is used: a phone causes no read with each try, and the password is still sent as soon as a
     /// later read shows that there is an attempt for it.
     pub(super) fn remember_refusal(&mut self, evidence: &Evidence<'_>, is_stale: bool, read: &Read) -> Arc<Verdict> {
-        let (credential, verdict, now) = (&self.flow.credential, self.refusal(read.kind), self.now);
+        let (credential, verdict, now) = (&self.flow.credential, self.refusal_after(read), self.now);
         let Some(state) = read.state() else { return verdict };
         self.out.effects.extend(self.cache.link_names(credential.name, state, now));
         if is_stale {
@@ -82,6 +82,15 @@ impl<D: Driver> FlowContext<'_, D> {
         let held = record.held(password)?;
         let Some((at, failed)) = record.failure(password) else { return Some(true) };
         Some(at < held.at && failed.presented.version != held.presented.version)
+    }
+
+    /// The name's last answer may say that its password has expired. Alice must not hear that after she has changed it.
+    fn refusal_after(&self, read: &Read) -> Arc<Verdict> {
+        let verdict = self.refusal(read.kind);
+        if verdict.tells_of_expiry() && read.state().is_some_and(|state| state.expired_password.is_none()) {
+            return self.cache.general_refusal().unwrap_or_else(|| Arc::new(Verdict::invalid_credentials()));
+        }
+        verdict
     }
 
     pub(super) fn refusal(&self, kind: Option<Kind>) -> Arc<Verdict> {

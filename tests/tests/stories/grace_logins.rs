@@ -1,0 +1,230 @@
+//! Expired passwords at FreeIPA, which counts each refusal of them.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
+use bindproxy_tests::cluster::Cluster;
+use bindproxy_tests::free_ipa::{
+    EXPIRED_CONTROL, EXPIRED_TEXT, FreeIpa, LOGIN_ATTRIBUTES, POLICY_ATTRIBUTES, time_after,
+};
+use bindproxy_tests::ldap::{Endpoint, Frame};
+use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{front, guessing, reading, releases, request};
+
+use crate::fixture::SETTLED;
+
+/// Longer than `checkSeconds`.
+const PAUSE: Duration = Duration::from_millis(1_100);
+
+/// An account with the password "right", which 6 failures in an hour lock.
+struct Account {
+    ipa: &'static FreeIpa,
+    dn: String,
+    policy: String,
+}
+
+impl Account {
+    fn add(ipa: &'static FreeIpa, user: &str, grace_limit: i32) -> Self {
+        let account = Self { ipa, dn: ipa.add_user(user, "right"), policy: ipa.add_policy(user, 6, 3600, 600) };
+        let values = [("krbPwdPolicyReference", &*account.policy), ("krbLastPwdChange", &time_after(-3600))];
+        front::replace(&mut ipa.admin(), &account.dn, &values);
+        account.set_grace_limit(grace_limit);
+        account
+    }
+
+    fn set_grace_limit(&self, limit: i32) {
+        front::replace(&mut self.ipa.admin(), &self.policy, &[("passwordGraceLimit", &limit.to_string())]);
+    }
+
+    fn expire_in(&self, seconds: i64) {
+        front::replace(&mut self.ipa.admin(), &self.dn, &[("krbPasswordExpiration", &time_after(seconds))]);
+    }
+
+    fn reset(&self) {
+        assert_eq!(self.ipa.admin().ask(&request::replace_password(&self.dn, "new")).code(), SUCCESS);
+    }
+
+    fn bind(&self, server: &Endpoint, password: &str) -> Frame {
+        let asks_for_policy = [request::control(request::PASSWORD_POLICY, false, None)];
+        server.connect().ask_with(&request::bind(&self.dn, password), &asks_for_policy)
+    }
+
+    fn failures(&self) -> usize {
+        // Longer than the plugin may be late.
+        sleep(Duration::from_millis(30));
+        self.ipa.failures(&self.dn)
+    }
+}
+
+/// The ways in which an administrator lets an expired password in again.
+const REMEDIES: [fn(&Account); 3] = [|it| it.expire_in(3600), |it| it.set_grace_limit(-1), |it| it.set_grace_limit(9)];
+
+fn cache_alone(ipa: &FreeIpa) -> Configuration {
+    Configuration::in_front_of(&ipa.endpoint()).section("upstreamPolicy", PATIENT)
+}
+
+fn with_directory(ipa: &FreeIpa, reader: &str, files: &Scratch) -> Configuration {
+    let reader = ipa.add_system_account(reader, "reader-password");
+    ipa.permit(&reader, LOGIN_ATTRIBUTES);
+    ipa.permit(&reader, POLICY_ATTRIBUTES);
+    let password = files.write("password", "reader-password");
+    let fields = format!("bindDN: '{reader}', passwordFile: {}, checkSeconds: 1", password.display());
+    cache_alone(ipa).section("directory", &fields)
+}
+
+#[test]
+fn directly_an_old_password_uses_up_the_grace_logins_and_locks() {
+    let Some(ipa) = FreeIpa::shared() else { return };
+    let account = Account::add(ipa, "grace-direct", 2);
+    account.reset();
+    // A reset unlocks, and FreeIPA ignores failures that have the same second.
+    sleep(PAUSE);
+    for (password, code, left) in [("new", SUCCESS, 1), ("right", INVALID_CREDENTIALS, 0)] {
+        let answer = account.bind(&ipa.endpoint(), password);
+        assert_eq!((answer.code(), answer.diagnostic().as_str()), (code, ""));
+        assert_eq!(answer.control(EXPIRED_CONTROL).unwrap(), b"0");
+        assert_eq!(answer.control(request::PASSWORD_POLICY).unwrap(), [0x30, 5, 0xA0, 3, 0x81, 1, left]);
+    }
+    for password in ["new", "right", "right", "right", "right"] {
+        assert_eq!(account.bind(&ipa.endpoint(), password).diagnostic(), EXPIRED_TEXT);
+    }
+    assert_eq!((account.failures(), ipa.locked(&account.dn)), (6, true));
+}
+
+#[test]
+fn after_a_reset_an_old_password_costs_one_failure_in_every_mode() {
+    let Some(ipa) = FreeIpa::shared() else { return };
+    let files = Scratch::new("grace");
+    let reading = with_directory(ipa, "grace-reset-reader", &files);
+    let proxies = [
+        cache_alone(ipa).section("cache", "firstTTLSeconds: 900").start(),
+        guessing::start(&reading),
+        guessing::start(&reading.section("softLockout", "")),
+    ];
+    let mut cases = Vec::new();
+    for proxy in &proxies {
+        for grace_limit in [0, 3] {
+            let account = Account::add(ipa, &format!("grace-reset-{}", cases.len()), grace_limit);
+            assert_eq!(account.bind(&proxy.endpoint(), "right").code(), SUCCESS);
+            account.reset();
+            cases.push((proxy.endpoint(), account, grace_limit));
+        }
+    }
+    for pause in [SETTLED, PAUSE] {
+        sleep(pause);
+        for (proxy, account, _) in &cases {
+            let codes = [(); 4].map(|()| login(proxy, &account.dn, "right"));
+            assert_eq!((codes, account.failures()), ([INVALID_CREDENTIALS; 4], 1), "{}", account.dn);
+        }
+    }
+    for (proxy, account, grace_limit) in &cases {
+        assert_eq!(account.bind(proxy, "new").code() == SUCCESS, *grace_limit > 0, "{}", account.dn);
+    }
+}
+
+#[test]
+fn a_right_password_is_told_of_its_expiry_until_that_is_lifted() {
+    let Some(ipa) = FreeIpa::shared() else { return };
+    let files = Scratch::new("grace");
+    let proxy = guessing::start(&with_directory(ipa, "grace-lifted-reader", &files).section("softLockout", ""));
+    let proxy = &proxy.endpoint();
+    for (number, remedy) in REMEDIES.into_iter().enumerate() {
+        let user = format!("grace-lifted-{number}");
+        let account = Account::add(ipa, &user, 0);
+        assert_eq!(account.bind(proxy, "right").code(), SUCCESS);
+        account.expire_in(-60);
+        let direct = account.bind(&ipa.endpoint(), "right");
+        for _ in 0..8 {
+            assert_eq!(account.bind(proxy, "right").after_message_id(), direct.after_message_id());
+            let by_other_name = proxy.connect().ask(&request::bind(&FreeIpa::compat_dn(&user), "right"));
+            assert_eq!(by_other_name.diagnostic(), EXPIRED_TEXT);
+        }
+        assert_eq!(account.failures(), 3, "one directly, and one under each name");
+        remedy(&account);
+        sleep(PAUSE);
+        assert_eq!(account.bind(proxy, "right").code(), SUCCESS, "{user}");
+    }
+}
+
+#[test]
+fn beside_a_member_of_0_5_0_she_is_in_at_either_once_the_expiry_is_lifted() {
+    let Some(ipa) = FreeIpa::shared() else { return };
+    let Some(release) = releases::since("085b858").into_iter().next() else { return };
+    let files = Scratch::new("grace");
+    let updated = with_directory(ipa, "grace-mixed-reader", &files).section("softLockout", "");
+    let cluster = Cluster::new(&files.join("cluster"), "corp", 2);
+    let members = [(0, updated.clone().program(&release.binary())), (1, updated)]
+        .map(|(number, it)| it.member(&cluster.member(number).with_coordination("Strict"), "").start());
+    for member in &members {
+        member.wait_for_gauge("bindproxy_cluster_peers", &[("state", "alive")], 1.0);
+        wait::until_true("the survey", 3 * PATIENCE, || member.log().contains("the state of accounts can"));
+    }
+    let [earlier, updated] = members.each_ref().map(Proxy::endpoint);
+    let mut cases = Vec::new();
+    for remedy in REMEDIES {
+        for member in [&earlier, &updated] {
+            let account = Account::add(ipa, &format!("grace-mixed-{}", cases.len()), 0);
+            assert_eq!(account.bind(&earlier, "right").code(), SUCCESS);
+            account.expire_in(-60);
+            for _ in 0..8 {
+                assert_eq!(account.bind(&updated, "right").diagnostic(), EXPIRED_TEXT);
+            }
+            assert_eq!(account.failures(), 1);
+            remedy(&account);
+            cases.push((account, member));
+        }
+    }
+    sleep(PAUSE);
+    for (account, member) in cases {
+        assert_eq!(account.bind(member, "right").code(), SUCCESS, "{}", account.dn);
+    }
+
+    // Both releases take an expired account for the same one, so an old password fails once for both.
+    let account = Account::add(ipa, "grace-mixed-phone", 9);
+    account.expire_in(-60);
+    for member in [&updated, &earlier, &updated] {
+        assert_eq!(account.bind(member, "old").code(), INVALID_CREDENTIALS);
+        sleep(PAUSE);
+    }
+    assert_eq!(account.failures(), 1);
+}
+
+#[test]
+fn guesses_at_an_expired_account_keep_to_the_budget_and_nobody_else_hears_of_its_expiry() {
+    let Some(ipa) = FreeIpa::shared() else { return };
+    let files = Scratch::new("grace");
+    let proxy = guessing::start(&with_directory(ipa, "grace-guessed-reader", &files).section("softLockout", ""));
+    let [expired, other] = ["grace-guessed", "grace-bystander"].map(|user| Account::add(ipa, user, 0));
+    expired.expire_in(-60);
+    guessing::guess(&proxy.endpoint(), &expired.dn, 0..15);
+    assert_eq!(expired.failures(), 3);
+    assert_eq!(expired.bind(&proxy.endpoint(), "right").diagnostic(), EXPIRED_TEXT);
+
+    expired.expire_in(3600);
+    guessing::guess(&ipa.endpoint(), &other.dn, 0..4);
+    for account in [other, expired] {
+        assert_eq!(account.failures(), 4);
+        let held_back = account.bind(&proxy.endpoint(), "typing error");
+        assert_eq!((held_back.diagnostic().as_str(), account.failures()), ("", 4), "{}", account.dn);
+    }
+}
+
+#[test]
+fn explain_blames_an_expired_password_only_under_a_grace_limit() {
+    let Some(ipa) = FreeIpa::shared() else { return };
+    let files = Scratch::new("grace");
+    let proxy = guessing::start(&with_directory(ipa, "grace-explained-reader", &files));
+    for grace_limit in [-1, 0] {
+        let account = Account::add(ipa, &format!("grace-explained{grace_limit}"), grace_limit);
+        account.reset();
+        sleep(PAUSE);
+        let shown = &reading::explain(&proxy, &account.dn)["account"];
+        let is_refused = account.bind(&ipa.endpoint(), "new").code() != SUCCESS;
+        assert_eq!(is_refused, grace_limit == 0);
+        assert!((shown["mustChangePassword"] == true) == is_refused && shown["unsure"].is_null(), "{shown}");
+    }
+}
