@@ -32,11 +32,12 @@ cache:
   stateFile: /var/lib/bindproxy/failures
   verdicts: {preset: freeipa}
 # The account with which the proxy reads locks and password changes. `bindproxy check --connect`
-# prints the commands for the role that it needs.
+# prints the commands for the role that it needs. The password of a system account does not expire.
 directory:
-  bindDN: 'uid=bindproxy,cn=users,cn=accounts,dc=example,dc=org'
+  bindDN: 'uid=bindproxy,cn=sysaccounts,cn=etc,dc=example,dc=org'
   passwordFile: directory.password
 # Holds guesses back before they lock an account, and leaves 2 of FreeIPA's 6 failures for logins that come another way.
+# Leave it out if people add a one-time code to their password: a few typing errors would keep them out.
 softLockout: {reserve: 2}
 # The help desk signs in at https://THIS-HOST:8443 with its own accounts. Adding or moving the page needs a restart.
 statusPage:
