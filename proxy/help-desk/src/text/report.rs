@@ -14,7 +14,12 @@ pub fn report(report: &Report) -> String {
     let period = counted((*days).into(), "day");
     let mut text = String::new();
     if let Some(shadow) = shadow {
-        let _ = writeln!(text, "Shadow report, {period}, {}", shadow_summary(shadow));
+        // A week without a refused right password is the signal to enforce, so an hour must not pass for one.
+        let covered = match counted_since {
+            Some(since) => format!("only since {}", safe(since)),
+            None => period.clone(),
+        };
+        let _ = writeln!(text, "Shadow report, {covered}, {}", shadow_summary(shadow));
     }
     let bound = if *at_least { "at least " } else { "" };
     let cells = |DayReport { day, refused, held_back, forwarded, lockouts_prevented }: &DayReport| {
@@ -184,6 +189,9 @@ mod tests {
             ),
             "{text}"
         );
+        let counted_since = Some("2026-12-22T09:00:00Z".to_owned());
+        let text = report(&Report { shadow: Some(shadow.clone()), counted_since, ..sample_report() });
+        assert!(text.starts_with("Shadow report, only since 2026-12-22T09:00:00Z, listener ldap\n"), "{text}");
         let text = report(&Report { shadow: Some(ShadowReport { lockouts: None, ..shadow }), ..sample_report() });
         assert!(text.contains("\n  lockouts: unknown"), "{text}");
     }
