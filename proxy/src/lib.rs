@@ -31,6 +31,7 @@ mod log_throttle;
 mod logged_name;
 pub mod metrics;
 mod net;
+pub mod readiness;
 mod refusal;
 mod relay;
 pub mod search_cache;

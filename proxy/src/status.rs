@@ -1,7 +1,7 @@
 //! The state of the process: alive, started, ready, draining, and the active configuration.
 //!
-//! It does not depend on the upstreams. If all directories are down, the proxy still answers from its cache, so it must
-//! stay in its Service.
+//! Only its [`Readiness`] depends on the upstreams. If all directories are down, the proxy still answers from its cache,
+//! so it must stay in its Service.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -15,6 +15,8 @@ use bindproxy_help_desk::words::rfc3339;
 use bindproxy_status::StateFileReport;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+
+use crate::readiness::Readiness;
 
 /// An event loop counts as stalled after this time without a heartbeat.
 pub const STALLED_AFTER: Duration = Duration::from_secs(10);
@@ -53,6 +55,7 @@ pub struct Status {
     started: ProcessTick,
     listening: AtomicBool,
     draining: AtomicBool,
+    readiness: Mutex<Readiness>,
     loops: Mutex<Vec<(String, Heartbeat)>>,
     config: ArcSwap<ConfigState>,
     mode: Mutex<ModeReport>,
@@ -68,6 +71,7 @@ impl Status {
             started,
             listening: AtomicBool::new(false),
             draining: AtomicBool::new(false),
+            readiness: Mutex::default(),
             loops: Mutex::default(),
             config: ArcSwap::default(),
             mode: Mutex::default(),
@@ -116,6 +120,14 @@ impl Status {
     /// Returns whether new clients are accepted.
     pub fn ready(&self) -> bool {
         self.started() && !self.is_draining()
+    }
+
+    pub fn set_readiness(&self, readiness: Readiness) {
+        *self.readiness.lock() = readiness;
+    }
+
+    pub fn readiness(&self) -> Readiness {
+        *self.readiness.lock()
     }
 
     pub fn uptime(&self, now: ProcessTick) -> Duration {

@@ -2080,6 +2080,7 @@ spec:
               rollout:
                 default:
                   minReadySeconds: 5
+                  requireDirectory: true
                   type: RollingUpdate
                 description: Rollout of changes that need new pods.
                 properties:
@@ -2090,6 +2091,12 @@ spec:
                     maximum: 600
                     minimum: 0
                     type: integer
+                  requireDirectory:
+                    default: true
+                    description: |-
+                      A pod that has never reached a directory server is not ready if another pod reaches one, so a rollout with a
+                      wrong CA stops at its first pod. A change replaces the pods.
+                    type: boolean
                   type:
                     default: RollingUpdate
                     description: RollingUpdate (one pod after the other) or OnDelete (only when you delete them).

@@ -65,9 +65,12 @@ pub fn status(bind_proxies: &[(BindProxy, Option<String>)]) -> String {
         }
         // `Ready` repeats the message of the condition that makes it false.
         let shown = ready_condition(one).filter(|ready| ready.status != "True").map(|ready| &ready.message);
-        for condition in conditions.iter().filter(|it| is_problem(it) && Some(&it.message) != shown) {
-            let Condition { type_, reason, message, .. } = condition;
-            let _ = writeln!(text, "  {type_}=False/{reason}: {message}");
+        for condition in conditions
+            .iter()
+            .filter(|it| (is_problem(it) || is_only_explanation(it, conditions)) && Some(&it.message) != shown)
+        {
+            let Condition { type_, status, reason, message, .. } = condition;
+            let _ = writeln!(text, "  {type_}={status}/{reason}: {message}");
         }
     }
     text
@@ -76,6 +79,20 @@ pub fn status(bind_proxies: &[(BindProxy, Option<String>)]) -> String {
 /// `Progressing` is false also when there is nothing to do.
 fn is_problem(condition: &Condition) -> bool {
     condition.status == "False" && (condition.type_ != "Progressing" || condition.reason == "Stalled")
+}
+
+/// `Available` stays true without one pod. Outside a rollout, nothing else says why that one is missing or held back.
+fn is_only_explanation(condition: &Condition, all: &[Condition]) -> bool {
+    let Some((_, why)) = condition.message.split_once("; ") else { return false };
+    condition.type_ == "Available" && !all.iter().any(|other| is_problem(other) && other.message.contains(why))
+}
+
+/// Returns true if the condition is false only because a new pod, which serves already, has not found all others yet.
+/// `Ready` then repeats the message of `PeersConnected`.
+fn waits_for_new_pod(condition: &Condition, bind_proxy: &BindProxy) -> bool {
+    let mut all = bind_proxy.status.iter().flat_map(|status| &status.conditions);
+    let Some(peers) = all.find(|it| it.type_ == "PeersConnected" && it.reason == "Joining") else { return false };
+    peers.message.contains("is not connected to") && condition.message.ends_with(&peers.message)
 }
 
 /// Describes each condition in a line, as `check` describes servers. The rows of docs/troubleshooting.md have the
@@ -91,6 +108,7 @@ pub fn conditions(bind_proxy: &BindProxy) -> Conditions {
             (_, "True") => "ok  ",
             // Only a warning: accounts may still be locked out, but logins work.
             ("LockoutSafe", "False") => "WARN",
+            (_, "False") if waits_for_new_pod(condition, bind_proxy) => "WARN",
             (_, "False") => "FAIL",
             _ => "?   ",
         };
@@ -149,6 +167,34 @@ mod tests {
              mail/new       Not ready  0/3 pods\n\
              \x20 The operator has not looked at it yet: is it running?\n"
         );
+    }
+
+    #[test]
+    fn a_new_pod_that_looks_for_the_others_is_a_warning_and_a_partition_a_failure() {
+        let apart = "corp-0 is not connected to corp-1";
+        for (reason, message, is_good) in
+            [("Joining", apart, true), ("Partitioned", apart, false), ("Joining", "only one of 2 pods is ready", false)]
+        {
+            let ready = condition("Ready", "False", "PodsNotReady", &format!("not all connected yet: {message}"));
+            let all = [ready, condition("PeersConnected", "False", reason, message)];
+            assert_eq!(
+                conditions(&bind_proxy("corp", json!({"conditions": all}))).is_good,
+                is_good,
+                "{reason} {message}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_trouble_of_one_pod_is_shown_once() {
+        for (reason, message) in [("Complete", "no rollout"), ("Stalled", "1 is updated; corp-2: held back")] {
+            let all = [
+                condition("Available", "True", "PodsReady", "2 of 3 pods are ready; corp-2: held back"),
+                condition("Progressing", "False", reason, message),
+            ];
+            let text = status(&[(bind_proxy("corp", json!({"conditions": all})), None)]);
+            assert_eq!(text.matches("held back").count(), 1, "{text}");
+        }
     }
 
     #[test]

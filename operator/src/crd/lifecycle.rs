@@ -91,11 +91,14 @@ pub struct Rollout {
     /// Seconds for which a new pod must be ready before the next one is replaced.
     #[schemars(range(min = 0, max = 600))]
     pub min_ready_seconds: i32,
+    /// A pod that has never reached a directory server is not ready if another pod reaches one, so a rollout with a
+    /// wrong CA stops at its first pod. A change replaces the pods.
+    pub require_directory: bool,
 }
 
 impl Default for Rollout {
     fn default() -> Self {
-        Self { strategy: RolloutType::RollingUpdate, min_ready_seconds: 5 }
+        Self { strategy: RolloutType::RollingUpdate, min_ready_seconds: 5, require_directory: true }
     }
 }
 

@@ -13,6 +13,8 @@ use crate::crd::{BindProxySpec, Pod};
 
 const EARLIER_USER_AND_GROUP_ID: i64 = 65_532;
 const EARLIER_SECRET_MODE: i32 = 0o440;
+/// The operators up to 0.5.0 probe it without a parameter.
+const EARLIER_READINESS_PATH: &str = "/readyz";
 
 /// Gives `wanted` the defaults of an earlier release, if these are the only difference to the `existing` StatefulSet.
 ///
@@ -36,6 +38,12 @@ pub fn keep_pods(spec: &BindProxySpec, wanted: &mut StatefulSet, existing: &Stat
         set_earlier_ids(pod);
         pod.node_selector.clone_from(&running.node_selector);
     }
+    if readiness_path(running) == Some(EARLIER_READINESS_PATH) {
+        let probes = pod.containers.iter_mut().flat_map(|container| &mut container.readiness_probe);
+        for request in probes.flat_map(|probe| &mut probe.http_get) {
+            request.path = Some(EARLIER_READINESS_PATH.to_owned());
+        }
+    }
     if let (Ok(current), Ok(candidate)) = (serde_json::to_value(&existing.template), serde_json::to_value(&earlier))
         && holds(&current, &candidate)
     {
@@ -58,6 +66,11 @@ fn set_earlier_ids(pod: &mut PodSpec) {
     for secret in pod.volumes.iter_mut().flatten().flat_map(|volume| &mut volume.secret) {
         secret.default_mode = Some(EARLIER_SECRET_MODE);
     }
+}
+
+fn readiness_path(pod: &PodSpec) -> Option<&str> {
+    let container = pod.containers.iter().find(|container| container.name == CONTAINER)?;
+    container.readiness_probe.as_ref()?.http_get.as_ref()?.path.as_deref()
 }
 
 fn resources(template: &PodTemplateSpec) -> Option<&ResourceRequirements> {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use bindproxy_client::in_terms_of_spec;
 use bindproxy_status::PodStatus;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -11,6 +12,8 @@ pub struct Observation {
     /// `None` before the first apply.
     pub stateful_set: Option<StatefulSet>,
     pub pods: Vec<PodObservation>,
+    /// The message of the StatefulSet's event `FailedCreate`, while a pod is missing.
+    pub failed_create: Option<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -24,6 +27,24 @@ pub struct PodObservation {
     pub terminating: bool,
     pub answer: PodAnswer,
     pub trouble: Option<PodTrouble>,
+}
+
+impl PodObservation {
+    /// Returns why the pod is held back, and the ways out. A pod whose first health checks are still under way is held
+    /// back too, but that is no trouble yet.
+    pub fn held_back(&self) -> Option<String> {
+        let PodAnswer::Status(status) = &self.answer else { return None };
+        if self.ready || !status.held_back || status.upstreams.iter().any(|upstream| upstream.up) {
+            return None;
+        }
+        let server = status.upstreams.first()?;
+        Some(format!(
+            "held back, because only other pods reach a directory server. Correct the spec or the network, delete or \
+             evict this pod, or set spec.rollout.requireDirectory to false. {}: {}",
+            server.name,
+            in_terms_of_spec(server.message.as_deref().unwrap_or("it does not answer"))
+        ))
+    }
 }
 
 /// The pod's answer to `/statusz`.

@@ -4,7 +4,7 @@
 //! answer is an observation too.
 
 mod ask;
-mod mounts;
+mod events;
 mod trouble;
 
 use std::net::{IpAddr, SocketAddr};
@@ -57,8 +57,9 @@ impl Observer {
         own.sort_by_cached_key(|pod| ordinal(&pod.name_any()));
         let observations =
             own.into_iter().map(|pod| async move { self.observe_pod(client, identity, &pod, now).await });
-        let pods = futures_util::stream::iter(observations).buffered(CONCURRENT_REQUESTS).collect().await;
-        Observation { stateful_set, pods }
+        let pods: Vec<_> = futures_util::stream::iter(observations).buffered(CONCURRENT_REQUESTS).collect().await;
+        let failed_create = events::failed_create(client, &identity.namespace, stateful_set.as_ref(), &pods).await;
+        Observation { stateful_set, pods, failed_create }
     }
 
     async fn observe_pod(&self, client: &Client, identity: &Identity, pod: &Pod, now: Timestamp) -> PodObservation {
@@ -91,7 +92,7 @@ impl Observer {
 async fn trouble(client: &Client, identity: &Identity, pod: &Pod, now: Timestamp) -> Option<PodTrouble> {
     match trouble_of(pod, now)? {
         Finding::Trouble(trouble) => Some(trouble),
-        Finding::MaybeMount => mounts::failed_mount(client, &identity.namespace, pod).await,
+        Finding::MaybeMount => events::failed_mount(client, &identity.namespace, pod).await,
     }
 }
 

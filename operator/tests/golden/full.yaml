@@ -302,7 +302,7 @@ spec:
         readinessProbe:
           failureThreshold: 2
           httpGet:
-            path: /readyz
+            path: /readyz?requireDirectory=true
             port: admin
             scheme: HTTP
           periodSeconds: 2

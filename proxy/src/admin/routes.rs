@@ -19,6 +19,7 @@ use super::connections::Denied;
 use super::query::parameter;
 use super::search_explanation::{self, SearchQuery};
 use super::{AdminState, flush_body};
+use crate::readiness::Admission;
 use crate::refusal::Denial;
 
 const PATHS: [&str; 15] = [
@@ -117,13 +118,19 @@ async fn livez(State(state): State<AdminState>) -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, named.concat()).into_response()
 }
 
-async fn readyz(State(state): State<AdminState>) -> Response {
-    let message = match (state.status.is_draining(), state.status.started()) {
-        (true, _) => (StatusCode::SERVICE_UNAVAILABLE, "draining\n"),
-        (false, false) => (StatusCode::SERVICE_UNAVAILABLE, "starting: not every listener is open yet\n"),
-        (false, true) => (StatusCode::OK, "ok\n"),
+/// Other parameters are ignored, because load balancers add their own.
+async fn readyz(State(state): State<AdminState>, RawQuery(query): RawQuery) -> Response {
+    let requires_directory = query.unwrap_or_default().split('&').any(|pair| pair == "requireDirectory=true");
+    let obstacle = match state.status.readiness().admission() {
+        _ if state.status.is_draining() => "draining\n",
+        _ if !state.status.started() => "starting: not every listener is open yet\n",
+        Admission::Undecided if requires_directory => "starting: no directory server was reached yet\n",
+        Admission::HeldBack if requires_directory => "held back: only other members have reached a directory server\n",
+        Admission::Undecided | Admission::HeldBack | Admission::Admitted => {
+            return (StatusCode::OK, "ok\n").into_response();
+        }
     };
-    message.into_response()
+    (StatusCode::SERVICE_UNAVAILABLE, obstacle).into_response()
 }
 
 async fn startupz(State(state): State<AdminState>) -> Response {

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use super::listeners::{Opening, open_when_joined};
 use super::reload::Reloader;
 use super::state_file::StateFile;
-use super::{discovery, status_page};
+use super::{admission, discovery, status_page};
 use crate::admin;
 use crate::admin::answers::Api;
 use crate::audit::Auditor;
@@ -75,6 +75,7 @@ impl Control {
             None => Arc::new(Alone),
         };
         let api = Arc::new(Api::new(shared.clone(), settings.clone(), reloader.relays(), addresses, peers));
+        tokio::spawn(admission::run(shared.status.clone(), settings.clone(), api.clone()));
         let (stop_auditor, auditor_stopped) = oneshot::channel::<()>();
         let auditor = Auditor { shared: shared.clone(), settings: settings.clone(), api: api.clone() };
         let auditor = tokio::spawn(auditor.run(auditor_stopped));

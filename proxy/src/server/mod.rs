@@ -1,6 +1,7 @@
 //! Starts the proxy: binds the sockets, starts the workers, the control thread and the cluster, and wires all of them
 //! together.
 
+mod admission;
 mod control;
 mod discovery;
 mod drain;

@@ -35,6 +35,10 @@ pub struct PodStatus {
     /// True if new clients are accepted.
     pub ready: bool,
     pub draining: bool,
+    /// True if it has never reached a directory server although another member has, so that
+    /// `/readyz?requireDirectory=true` fails.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub held_back: bool,
     /// Absent without `cache.stateFile`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_file: Option<StateFileReport>,

@@ -7,6 +7,7 @@ mod alerts;
 mod all_upstreams_down;
 mod bad_configuration;
 mod bad_image;
+mod bad_rollout;
 mod clear_text;
 mod crd_rules;
 mod deletion;

@@ -15,14 +15,14 @@ use bindproxy_tests::odd_certificates::{SELF_SIGNED, expired, with_certificate};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Settings;
 
-struct Helpdesk<'n> {
+pub(crate) struct Helpdesk<'n> {
     namespace: &'n Namespace,
     kubeconfig: PathBuf,
     _scratch: Scratch,
 }
 
 impl<'n> Helpdesk<'n> {
-    fn of(namespace: &'n Namespace) -> Self {
+    pub(crate) fn of(namespace: &'n Namespace) -> Self {
         let rights = std::fs::read_to_string(repository().join("deploy/examples/kubernetes/plugin-rights.yaml"));
         namespace.apply(&rights.expect("the example"));
         assert!(namespace.kubectl(&["create", "serviceaccount", "helpdesk"]).done);
@@ -45,7 +45,7 @@ impl<'n> Helpdesk<'n> {
         Self { namespace, kubeconfig, _scratch: scratch }
     }
 
-    fn asks(&self, arguments: &[&str]) -> Answer {
+    pub(crate) fn asks(&self, arguments: &[&str]) -> Answer {
         let answer = plugin(&self.kubeconfig, arguments);
         println!("$ kubectl bindproxy {}\n{}{}", arguments.join(" "), answer.output, answer.errors);
         answer

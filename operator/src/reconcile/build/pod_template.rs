@@ -110,6 +110,8 @@ fn pod_security_context(ids: PodIds) -> PodSecurityContext {
 }
 
 fn container(proxy: &ValidatedBindProxy, resources: Option<ResourceRequirements>) -> Container {
+    // Images up to 0.5.0 ignore the parameter.
+    let readiness_path = format!("/readyz?requireDirectory={}", proxy.spec.rollout.require_directory);
     Container {
         name: CONTAINER.to_owned(),
         image: Some(proxy.image.reference.clone()),
@@ -126,7 +128,7 @@ fn container(proxy: &ValidatedBindProxy, resources: Option<ResourceRequirements>
         }),
         // A starting pod tries for 10 seconds to connect to the others.
         startup_probe: Some(probe("/startupz", ProbeTiming { period: 1, timeout: 1, failures: 60 })),
-        readiness_probe: Some(probe("/readyz", ProbeTiming { period: 2, timeout: 2, failures: 2 })),
+        readiness_probe: Some(probe(&readiness_path, ProbeTiming { period: 2, timeout: 2, failures: 2 })),
         liveness_probe: Some(probe("/livez", ProbeTiming { period: 10, timeout: 3, failures: 3 })),
         lifecycle: pre_stop(proxy.spec.drain.pre_stop_seconds),
         termination_message_path: Some(TERMINATION_LOG.to_owned()),
@@ -374,10 +376,13 @@ mod tests {
     }
 
     #[test]
-    fn probes_ask_the_admin_port_and_never_about_directories() {
+    fn probes_ask_the_admin_port_and_only_readiness_depends_on_the_directory() {
         let template = json_of(&pod_template(&minimal()));
-        for (probe, path) in [("startupProbe", "/startupz"), ("readinessProbe", "/readyz"), ("livenessProbe", "/livez")]
-        {
+        for (probe, path) in [
+            ("startupProbe", "/startupz"),
+            ("readinessProbe", "/readyz?requireDirectory=true"),
+            ("livenessProbe", "/livez"),
+        ] {
             let probe = &container(&template)[probe];
             assert_eq!(probe["httpGet"], json!({ "path": path, "port": "admin", "scheme": "HTTP" }));
             assert!(probe["timeoutSeconds"].as_i64().unwrap() <= probe["periodSeconds"].as_i64().unwrap());

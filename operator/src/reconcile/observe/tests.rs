@@ -147,7 +147,7 @@ fn the_last_event_that_names_an_object_is_quoted() {
             "Unable to attach or mount volumes: unmounted volumes=[b]: timed out waiting for the condition",
         ),
     ];
-    assert_eq!(mounts::latest(&events).as_deref(), events[1].message.as_deref());
-    assert_eq!(mounts::latest(&events[2..]).as_deref(), events[2].message.as_deref());
-    assert_eq!(mounts::latest(&[]), None);
+    assert_eq!(events::latest(&events).as_deref(), events[1].message.as_deref());
+    assert_eq!(events::latest(&events[2..]).as_deref(), events[2].message.as_deref());
+    assert_eq!(events::latest(&[]), None);
 }

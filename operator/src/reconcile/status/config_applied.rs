@@ -138,6 +138,7 @@ fn pending_message(situation: &Situation<'_>, hash: &str) -> String {
     let (existing, wanted) = (situation.live().count(), situation.desired_replicas());
     if existing != wanted {
         reasons.push(format!("{existing} of {wanted} pods exist"));
+        reasons.extend(situation.failed_create());
     }
     if reasons.is_empty() {
         reasons.push("the StatefulSet has just changed".to_owned());

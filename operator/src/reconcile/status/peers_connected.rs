@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 use bindproxy_status::{MemberState, PodStatus};
 use k8s_openapi::jiff::SignedDuration;
 
-use super::judgement::Judgement;
+use super::judgement::{Judgement, Status};
 use super::situation::{Situation, number, quoted};
 use crate::crd::PeerCount;
 use crate::names::named;
 use crate::reconcile::observation::PodObservation;
 use crate::reconcile::outcome::ConditionType;
 
-/// The time in which the first pods must find each other. The cluster's DNS may keep an incomplete answer for 30 s.
+/// The time in which a new pod must find the others. The cluster's DNS may keep an outdated answer for 30 s.
 const JOINING_TIME: SignedDuration = SignedDuration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,8 +71,9 @@ fn with_views(situation: &Situation<'_>, ready: &BTreeSet<&str>, views: &[View<'
     let apart: Vec<&View<'_>> = views.iter().filter(|view| !view.missing.is_empty()).collect();
     if !apart.is_empty() {
         // A missing connection is expected while the pod at either end is still joining. Any other is a partition.
-        let joining = |name: &str| views.iter().any(|view| view.pod == name && !view.joined);
-        let is_joining = apart.iter().all(|view| !view.joined || view.missing.iter().all(|name| joining(name)));
+        let joining =
+            |name: &str| views.iter().any(|view| view.pod == name && !view.joined) || is_young(situation, name);
+        let is_joining = apart.iter().all(|view| joining(view.pod) || view.missing.iter().all(|name| joining(name)));
         let reason = if is_joining || has_just_started(situation) { Reason::Joining } else { Reason::Partitioned };
         let lines: Vec<String> =
             apart.iter().map(|view| format!("{} is not connected to {}", view.pod, view.missing.join(", "))).collect();
@@ -84,11 +85,25 @@ fn with_views(situation: &Situation<'_>, ready: &BTreeSet<&str>, views: &[View<'
     Judgement::holds(Reason::Connected, "all ready pods are connected to each other")
 }
 
+/// The last pod of a rollout may get the addresses of pods that are gone from DNS, and start alone. A restart of its
+/// container does not make a pod young again, or one that keeps crashing would hide a partition.
+fn is_young(situation: &Situation<'_>, name: &str) -> bool {
+    let created = situation.ready().find(|pod| pod.name == name).and_then(|pod| pod.created.as_ref());
+    created.is_some_and(|created| situation.now.duration_since(created.0) < JOINING_TIME)
+}
+
 /// Returns true if the first pods have only just begun to look for each other.
 ///
 /// They start together, and DNS names them one by one. `corp-0` and `corp-1` may both have joined `corp-2` a moment
-/// before they find each other, and that is no partition.
+/// before they find each other, and that is no partition. They need not be young, because their image may have taken
+/// minutes to pull.
 fn has_just_started(situation: &Situation<'_>) -> bool {
+    if let Some(available) = situation.previous_condition(ConditionType::Available)
+        && available.status == Status::True.as_str()
+        && situation.now.duration_since(available.last_transition_time.0) >= JOINING_TIME
+    {
+        return false;
+    }
     let Some(before) = situation.previous_condition(ConditionType::PeersConnected) else { return false };
     let is_recent = situation.now.duration_since(before.last_transition_time.0) < JOINING_TIME;
     before.reason == Reason::NoPods.as_str() || (before.reason == Reason::Joining.as_str() && is_recent)

@@ -21,8 +21,8 @@ pub enum Reason {
     Complete,
     RollingUpdate,
     Scaling,
-    /// No new pod was created for ten minutes, and some pods do not become ready. The message has the reason for the
-    /// first of them.
+    /// A new pod is held back, or none was created for ten minutes and some do not become ready. The message has the
+    /// reason for the first of them.
     Stalled,
     /// `spec.rollout.type` is OnDelete, and the user has not deleted all pods of an older revision yet.
     WaitingForDelete,
@@ -52,6 +52,9 @@ pub fn judge(situation: &Situation<'_>) -> Judgement<Reason> {
     let last = last_progress(situation);
     let deadline = last.and_then(|last| last.checked_add(PROGRESS_DEADLINE).ok());
     let counts = counts(situation);
+    if let Some(held_back) = situation.held_back() {
+        return Judgement::fails(Reason::Stalled, format!("{counts}; {held_back}"));
+    }
     if deadline.is_some_and(|deadline| situation.now < deadline) {
         return Judgement::holds(progress_reason(situation), counts);
     }

@@ -4,7 +4,7 @@
 //! per pod. Later, a lost connection does not make it false.
 //!
 //! The directory servers do not count: when they are down, the proxies still answer from their cache, and removing them
-//! from service would make things worse.
+//! from service would make things worse. Only a new pod that is worse than the others is held back.
 //!
 //! A paused BindProxy is ready as long as its pods match the spec. Its reason is always `Paused`, so that a user sees
 //! it first.

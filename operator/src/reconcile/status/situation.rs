@@ -143,8 +143,26 @@ impl<'a> Situation<'a> {
         })
     }
 
-    /// The reason why a pod is not ready. Pods of the newest revision come first, because a rollout waits for them.
+    /// The reason why a pod is missing or not ready.
     pub(super) fn first_trouble(&self) -> Option<String> {
+        self.held_back().or_else(|| self.failed_create()).or_else(|| self.pod_trouble())
+    }
+
+    /// The first pod that is held back and is not about to be replaced, with the reason.
+    pub(super) fn held_back(&self) -> Option<String> {
+        if self.is_set_status_stale() {
+            return None;
+        }
+        let mut staying = self.live().filter(|pod| self.replaces_on_delete() || !self.has_old_revision(pod));
+        staying.find_map(|pod| Some(format!("{}: {}", pod.name, quoted(&pod.held_back()?))))
+    }
+
+    pub(super) fn failed_create(&self) -> Option<String> {
+        Some(format!("FailedCreate: {}", quoted(self.observation.failed_create.as_ref()?)))
+    }
+
+    /// Pods of the newest revision come first, because a rollout waits for them.
+    fn pod_trouble(&self) -> Option<String> {
         let troubled = || self.live().filter(|pod| !pod.ready && pod.trouble.is_some());
         let pod = troubled().find(|pod| !self.has_old_revision(pod)).or_else(|| troubled().next())?;
         let trouble = pod.trouble.as_ref()?;

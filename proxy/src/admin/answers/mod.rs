@@ -19,6 +19,7 @@ use crate::admin::api::AdminApi;
 use crate::admin::connectivity::{check_connectivity, sick_servers};
 use crate::cluster::peers::{Awaited, Gathered, Peers};
 use crate::config::SearchRule;
+use crate::readiness::{Admission, Reach};
 use crate::relay::Relays;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
@@ -98,6 +99,13 @@ impl Api {
     async fn ask_all<T: DeserializeOwned>(&self, query: &Query, own: T) -> Answers<T> {
         let gathered = self.peers.gather(Some(query::encoded(query)), LOOK_LIMIT).await;
         Answers::of(gathered, &self.node_name, own)
+    }
+
+    /// Asks each other member whether it reaches a directory server. `None` stands for one without a usable answer.
+    pub async fn reach_of_others(&self) -> Vec<Option<Reach>> {
+        let Answers { views, missing } = self.ask_all(&Query::Reach, Reach::Never).await;
+        let answers = views.into_iter().skip(1).map(|(_, reach)| Some(reach));
+        answers.chain(missing.iter().map(|_| None)).collect()
     }
 
     /// Returns the name of this process, as other members see it.
@@ -204,6 +212,7 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
             query::encoded(&FlushShortReply { known: !effects.is_empty(), removed: removed as u64 })
         }
         Query::Mode => query::encoded(&shared.status.mode()),
+        Query::Reach => query::encoded(&shared.status.readiness().reach()),
         Query::Unknown => return Err(QueryError::Unknown),
     })
 }
@@ -286,6 +295,7 @@ impl AdminApi for Api {
             config_error_since: config.error_since.clone(),
             ready: self.shared.status.ready(),
             draining: self.shared.status.is_draining(),
+            held_back: self.shared.status.readiness().admission() == Admission::HeldBack,
             state_file: self.shared.status.state_file(),
             upstreams: upstreams.collect(),
             relays: self.relays.report(),

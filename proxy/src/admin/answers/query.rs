@@ -50,6 +50,8 @@ pub(super) enum Query {
     FlushShort { short: String },
     /// Tell which listeners are in shadow mode.
     Mode,
+    /// Tell whether a directory server is reached. Releases up to 0.5.0 do not know it.
+    Reach,
     /// A query of a later version.
     #[serde(other)]
     Unknown,
@@ -173,6 +175,7 @@ mod tests {
             ),
             (Query::ExplainShort { short: "~1a2b3c4d".to_owned() }, r#"{"kind":"explainShort","short":"~1a2b3c4d"}"#),
             (Query::Mode, r#"{"kind":"mode"}"#),
+            (Query::Reach, r#"{"kind":"reach"}"#),
             (Query::Report { first: Day(20_809), packed: false }, r#"{"kind":"report","first":20809}"#),
             (
                 Query::Offenders { limit: 1000, wanted: None, within_seconds: None },

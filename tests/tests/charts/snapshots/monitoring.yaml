@@ -88,7 +88,7 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-  # Only events say why the kubelet cannot mount a volume. The condition ConfigApplied quotes them.
+  # Only events say why a pod is refused, or its volume cannot be mounted. The conditions quote them.
   - apiGroups: [""]
     resources: [events]
     verbs: [list]

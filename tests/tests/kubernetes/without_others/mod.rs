@@ -4,6 +4,7 @@
 mod alerts_node;
 mod alerts_operator;
 mod api_server_down;
+mod cached_dns;
 mod chart_kinds;
 mod deletion;
 mod going_live;

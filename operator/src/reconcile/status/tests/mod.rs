@@ -7,6 +7,7 @@ mod no_churn;
 mod over_time;
 mod relays;
 mod requeue;
+mod rollouts;
 mod start;
 
 use std::sync::LazyLock;
@@ -58,7 +59,7 @@ impl Case {
             refusal: None,
             warnings: Vec::new(),
             withheld: Vec::new(),
-            observation: Observation { stateful_set: Some(set(3, 3)), pods: pods(3) },
+            observation: Observation { stateful_set: Some(set(3, 3)), pods: pods(3), failed_create: None },
             seconds: 0,
         }
     }
@@ -247,6 +248,7 @@ fn statusz(ordinal: usize, number: usize) -> PodStatus {
         config_error_since: None,
         ready: true,
         draining: false,
+        held_back: false,
         state_file: None,
         upstreams: vec![up("dc1"), up("dc2")],
         relays: Vec::new(),

@@ -94,7 +94,7 @@ fn observation() -> impl Strategy<Value = Observation> {
             set
         }),
     );
-    (set, pods).prop_map(|(stateful_set, pods)| Observation { stateful_set, pods })
+    (set, pods).prop_map(|(stateful_set, pods)| Observation { stateful_set, pods, failed_create: None })
 }
 
 prop_compose! {

@@ -70,8 +70,9 @@ fn a_scaling_is_progressing_until_the_number_of_pods_is_right() {
         just_created(&mut case.observation.pods[3]);
     });
     check("one more", &case, "Progressing=True/Scaling ConfigApplied=False/Pending");
-    let case =
-        next_reconcile(case, 1, |case| case.observation = Observation { stateful_set: Some(set(4, 4)), pods: pods(4) });
+    let case = next_reconcile(case, 1, |case| {
+        case.observation = Observation { stateful_set: Some(set(4, 4)), pods: pods(4), failed_create: None }
+    });
     check(
         "four",
         &case,
@@ -85,8 +86,9 @@ fn a_scaling_is_progressing_until_the_number_of_pods_is_right() {
     let case =
         next_reconcile(case, 1, |case| case.observation.pods[2..].iter_mut().for_each(|pod| pod.terminating = true));
     check("going", &case, "Progressing=True/Scaling");
-    let case =
-        next_reconcile(case, 9, |case| case.observation = Observation { stateful_set: Some(set(2, 2)), pods: pods(2) });
+    let case = next_reconcile(case, 9, |case| {
+        case.observation = Observation { stateful_set: Some(set(2, 2)), pods: pods(2), failed_create: None }
+    });
     check("two", &case, "Progressing=False/Complete Ready=True/Ready");
 }
 
@@ -209,7 +211,8 @@ fn a_watch_that_lags_does_not_hide_a_scaling() {
         &case,
         "Progressing=True/Scaling ConfigApplied=False/Pending Ready=False/ConfigPending",
     );
-    let case =
-        next_reconcile(case, 9, |case| case.observation = Observation { stateful_set: Some(set(4, 4)), pods: pods(4) });
+    let case = next_reconcile(case, 9, |case| {
+        case.observation = Observation { stateful_set: Some(set(4, 4)), pods: pods(4), failed_create: None }
+    });
     check("four", &case, "Progressing=False/Complete Ready=True/Ready");
 }

@@ -1,0 +1,110 @@
+//! Decides whether a new member is held back from its Service, because it is worse than the others. Pure.
+//!
+//! A change names the wrong CA, or a pod lands on a node that the directory's firewall does not admit. That pod is not
+//! ready while the others serve, so a rollout stops at it. In an outage no member reaches a server, and all stay ready:
+//! they still refuse known passwords, and tell other clients that the directory is down.
+
+use serde::{Deserialize, Serialize};
+
+/// What a member's health checks have shown of the directory.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Reach {
+    #[default]
+    Never,
+    Now,
+    Earlier,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Readiness {
+    reach: Reach,
+    admission: Admission,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Admission {
+    /// It has reached no server, and the other members have not answered yet.
+    #[default]
+    Undecided,
+    HeldBack,
+    Admitted,
+}
+
+impl Readiness {
+    pub fn reach(self) -> Reach {
+        self.reach
+    }
+
+    pub fn admission(self) -> Admission {
+        self.admission
+    }
+
+    /// Once a member has reached a server, the directory never counts again.
+    pub fn note_health(&mut self, reaches_server: bool) {
+        if reaches_server {
+            *self = Self { reach: Reach::Now, admission: Admission::Admitted };
+        } else if self.reach == Reach::Now {
+            self.reach = Reach::Earlier;
+        }
+    }
+
+    /// Takes the answer of each other member: `None` if it is silent, or of a release that does not know the question.
+    pub fn note_members(&mut self, others: &[Option<Reach>]) {
+        if self.reach != Reach::Never {
+            return;
+        }
+        // A short outage must not admit the pod with the wrong CA, or the rollout would go on.
+        let may_serve_again = others.iter().any(|other| *other != Some(Reach::Never));
+        let stays_held_back = self.admission == Admission::HeldBack && may_serve_again;
+        self.admission = if stays_held_back || others.contains(&Some(Reach::Now)) {
+            Admission::HeldBack
+        } else {
+            Admission::Admitted
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Admission::{Admitted, HeldBack, Undecided};
+    use super::Reach::{Earlier, Never, Now};
+    use super::*;
+
+    fn after(rounds: &[&[Option<Reach>]]) -> Readiness {
+        let mut readiness = Readiness::default();
+        for others in rounds {
+            readiness.note_health(false);
+            readiness.note_members(others);
+        }
+        readiness
+    }
+
+    #[test]
+    fn a_new_member_is_held_back_only_if_another_reaches_a_server() {
+        assert_eq!(after(&[]).admission(), Undecided);
+        assert_eq!(after(&[&[None, Some(Now)]]).admission(), HeldBack);
+        for others in [&[][..], &[Some(Never)], &[Some(Earlier)], &[None]] {
+            assert_eq!(after(&[others]).admission(), Admitted, "{others:?}");
+            assert_eq!(after(&[others, &[Some(Now)]]).admission(), HeldBack, "{others:?}");
+        }
+    }
+
+    #[test]
+    fn it_stays_held_back_while_a_better_member_may_remain() {
+        for (others, expected) in
+            [(&[Some(Earlier)][..], HeldBack), (&[None], HeldBack), (&[Some(Never)], Admitted), (&[], Admitted)]
+        {
+            assert_eq!(after(&[&[Some(Now)], others]).admission(), expected, "{others:?}");
+        }
+    }
+
+    #[test]
+    fn a_member_that_has_reached_a_server_is_never_held_back_again() {
+        let mut readiness = after(&[&[Some(Now)]]);
+        readiness.note_health(true);
+        readiness.note_health(false);
+        readiness.note_members(&[Some(Now)]);
+        assert_eq!((readiness.reach(), readiness.admission()), (Earlier, Admitted));
+    }
+}

@@ -1,0 +1,60 @@
+//! The cluster's DNS keeps its answers for 30 s, as NodeLocal DNSCache does.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use bindproxy_tests::kubernetes::components::{self, CONTROL_PLANE};
+use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, cluster, extent};
+
+use crate::plugin::Helpdesk;
+
+/// Holds until it is dropped.
+struct CachedDns {
+    corefile: PathBuf,
+    usual: String,
+}
+
+impl CachedDns {
+    fn begin(cluster: &Path) -> Self {
+        let corefile = cluster.join("Corefile");
+        let dns = Self { usual: fs::read_to_string(&corefile).expect("the Corefile"), corefile };
+        assert!(dns.usual.contains("cache 5") && dns.usual.contains("ttl 5"), "{}", dns.usual);
+        dns.restart_with(&dns.usual.replace("cache 5", "cache 30").replace("ttl 5", "ttl 30"));
+        dns
+    }
+
+    fn restart_with(&self, text: &str) {
+        let stopped = components::stop(CONTROL_PLANE, "coredns", "TERM");
+        fs::write(&self.corefile, text).expect("write the Corefile");
+        stopped.start();
+    }
+}
+
+impl Drop for CachedDns {
+    fn drop(&mut self) {
+        self.restart_with(&self.usual);
+    }
+}
+
+#[test]
+fn a_healthy_rollout_gives_no_warning_and_passes_the_check() {
+    let Some(own) = cluster().own_or_skip("cached DNS") else { return };
+    if !extent::full_or_skip("cached DNS") {
+        return;
+    }
+    alone_with_namespace("cached-dns", |namespace| {
+        let _dns = CachedDns::begin(own);
+        let proxies = namespace.three_connected(Upstream::shared());
+        let help_desk = Helpdesk::of(namespace);
+        let before = proxies.warnings();
+        for _ in 0..3 {
+            namespace.must(&["rollout", "restart", "statefulset/corp"]);
+            namespace.must(&["rollout", "status", "statefulset/corp", "--timeout=5m"]);
+            proxies.condition("ConfigApplied", "True");
+            let check = help_desk.asks(&["check"]);
+            assert!(check.done, "{}", check.errors);
+            proxies.condition("PeersConnected", "True");
+        }
+        assert_eq!(proxies.warnings(), before);
+    });
+}
