@@ -186,7 +186,13 @@ fn the_notes_name_the_next_three_commands() {
     let (notes, example) = notes();
     assert_eq!(example["kind"], "BindProxy");
     assert_eq!(example["metadata"]["namespace"], "mail");
-    for command in ["kubectl wait -n mail bindproxy/corp", "service/corp 3389:389", "ldapwhoami ", "/metrics"] {
+    for command in [
+        "kubectl wait -n mail bindproxy/corp",
+        "service/corp 3389:389",
+        "ldapwhoami ",
+        "/metrics",
+        "docs/going-live-kubernetes.md",
+    ] {
         assert!(notes.contains(command), "{command}: {notes}");
     }
 }

@@ -83,6 +83,7 @@ impl Guide<'_> {
         let earlier_warnings = proxies.warnings();
         let pods = proxies.incarnations();
         desk.compare("mail check");
+        monitoring::with_the_prometheus_operator(desk, self.namespace);
         desk.edit("+  applications:");
         desk.compare("mail report");
         directory::exempt(self.slapd, &Slapd::dn("apache"));
@@ -90,7 +91,6 @@ impl Guide<'_> {
         let prometheus = monitoring::start_prometheus(desk);
         self.explain_after_a_rollout();
         self.open_status_page();
-        monitoring::with_the_prometheus_operator(desk, self.namespace);
         monitoring::expect_scraped(&prometheus, self.namespace);
         drop(prometheus);
         self.expect_the_example();

@@ -1,4 +1,4 @@
-//! Step 10 of the guide.
+//! Step 6 of the guide.
 
 use serde_json::{Value, json};
 
