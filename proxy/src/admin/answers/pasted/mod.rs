@@ -65,6 +65,9 @@ impl Pasted {
     /// Returns the ways to read this as several names, the likeliest first. Only the directory can tell whether
     /// `amoreau dlind` is two people and `Alice Moreau` one.
     pub fn possible_lists(&self) -> Vec<Vec<String>> {
+        if self.is_canonical_name() {
+            return Vec::new();
+        }
         let visible = mail_header::readable(&visible(&self.raw));
         let text = bare(&visible);
         let split_at = |separators| lists::entries(text, separators).into_iter().map(str::to_owned).collect();
@@ -77,6 +80,14 @@ impl Pasted {
         let mut lists: Vec<_> = readings.into_iter().flatten().filter(|entries| entries.len() > 1).map(names).collect();
         lists.dedup();
         lists
+    }
+
+    /// Returns true for `corp.example/Users/alice` with the line feed that Active Directory accepts for its last `/`.
+    /// While no directory answers, those two lines would pass for a column of names.
+    fn is_canonical_name(&self) -> bool {
+        let Some((path, last)) = self.raw.trim().split_once('\n') else { return false };
+        let Some((domain, _)) = path.split_once('/') else { return false };
+        domain.contains('.') && !last.contains(['/', '\n']) && !self.is_bind_name()
     }
 
     /// Returns true for a DN, or a name of Active Directory with its domain. A mail address may be one too.
@@ -307,6 +318,7 @@ mod tests {
         for (raw, lists) in cases {
             assert_eq!(Pasted::new(raw).possible_lists(), lists, "{raw:?}");
         }
+        assert!(Pasted::new("corp.example/Sales Team\nAlice Moreau").possible_lists().is_empty());
     }
 
     #[test]
