@@ -32,7 +32,7 @@ pub(super) enum Cause<'a> {
     Elsewhere {
         has_later_ones: bool,
     },
-    /// No failure is known, and the record does not cover the time in question.
+    /// Too few failures are known, and the record does not cover the time in question.
     Unknown(&'a Coverage),
 }
 
@@ -81,12 +81,13 @@ impl Failures {
             if is_repeated && recent.are_all_from_devices() { Cause::OldPassword(old) } else { Cause::Guesses }
         } else if forwarded >= needed && self.history.refused_at_lock.is_some_and(|age| age < period.max_age) {
             Cause::RefusedAtLock
+        } else if !period.is_covered_by(&self.coverage) {
+            // In shadow mode, the cache has only the first failure of Alice's phone. The others went with a member's table.
+            Cause::Unknown(&self.coverage)
         } else if !devices.is_empty() || !remembered.is_empty() || forwarded > 0 {
             Cause::TooFew
-        } else if period.is_covered_by(&self.coverage) {
-            Cause::Elsewhere { has_later_ones }
         } else {
-            Cause::Unknown(&self.coverage)
+            Cause::Elsewhere { has_later_ones }
         }
     }
 

@@ -105,7 +105,14 @@ impl<'a> Diagnosis<'a> {
         let case = Case::of(account, failed);
         let is_explained = matches!(&case, Case::Locked(_, cause) if cause.is_known());
         let external = ExternalFailures::of(account, failed).filter(|_| !is_explained);
-        Self { account, failed, case, refusals: account.refusals(), external, may_lack_repeats: false }
+        Self {
+            account,
+            failed,
+            case,
+            refusals: account.refusals(),
+            external,
+            may_lack_repeats: failed.may_lack_repeats(),
+        }
     }
 
     /// Adds what the soft lockout does with a name whose account is missing or hidden. It counts those failures itself.

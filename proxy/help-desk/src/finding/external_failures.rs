@@ -113,7 +113,7 @@ impl<'a> Period<'a> {
 /// Returns how many of the failures of this period the members may have forwarded.
 ///
 /// Each kind of evidence has a blind spot, so the highest number wins: the history has each password once, a flush
-/// empties the cache, and a restart empties the tables of devices.
+/// empties the cache, and a crash empties the tables of devices.
 pub(super) fn forwarded(failed: &Failures, period: &Period<'_>) -> u64 {
     let by_history = failed.history.refused.iter().filter(|age| period.contains(**age)).count() as u64;
     let dated = by_history.max(by_cache(failed, period));

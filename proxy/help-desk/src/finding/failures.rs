@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bindproxy_core::stats::PasswordCounter;
+use bindproxy_core::stats::{ACTIVE_FOR, PasswordCounter};
 use bindproxy_core::store::{EntryExplanation, ShortHash};
 
 use super::history::History;
@@ -14,7 +14,7 @@ pub(super) const CLOCKS_DIFFER_SECONDS: u64 = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failures {
-    /// From the tables of devices, which a restart empties and busier devices displace.
+    /// From the tables of devices, which a crash empties and busier devices displace.
     pub devices: Vec<Offender>,
     /// From the cache, which outlasts both, but knows no devices.
     pub remembered: Vec<WrongPassword>,
@@ -22,6 +22,26 @@ pub struct Failures {
     pub last_login: Option<Duration>,
     pub coverage: Coverage,
     pub history: History,
+}
+
+impl Failures {
+    /// Returns true if a wrong password is older than the tables of devices, and they are younger than a day. After a
+    /// crash, Alice's phone looks like one typing error until its next try.
+    pub(super) fn may_lack_repeats(&self) -> bool {
+        match self.coverage {
+            Coverage::Exact(covered) => {
+                covered < ACTIVE_FOR && self.remembered.iter().any(|password| self.is_older_than(covered, password))
+            }
+            Coverage::Untold(_) => !self.remembered.is_empty(),
+            Coverage::Nameless => false,
+        }
+    }
+
+    /// The age is in whole seconds. Within the first one, the password is older if no device has it.
+    fn is_older_than(&self, covered: Duration, password: &WrongPassword) -> bool {
+        password.age_seconds > covered.as_secs()
+            || (password.age_seconds == covered.as_secs() && self.devices.is_empty())
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

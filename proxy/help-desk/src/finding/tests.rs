@@ -158,6 +158,14 @@ fn a_table_that_has_lost_repeats_does_not_prove_that_nothing_is_wrong() {
 }
 
 #[test]
+fn a_record_that_is_younger_than_a_wrong_password_proves_nothing() {
+    let young = Failures { coverage: Coverage::Exact(Duration::from_secs(180)), ..failed(&[], &[1]) };
+    let gap = "bindproxy has a full record of only the last 3 minutes.";
+    assert_eq!(sentence(&account(|_| {}), &young), format!("Alice can log in. No old password is known, but {gap}"));
+    assert!(sentence(&account(lock), &young).ends_with(&format!("The cause is not known: {gap}")));
+}
+
+#[test]
 fn the_cause_of_a_lock() {
     const GUESSES: &str = ", by different passwords.";
     const OLD: &str = ", by a device with an old password.";

@@ -120,8 +120,7 @@ impl Truth {
         check(finding.starts_with("locked") != counter.has_locked && !admits_doubt, "the lock");
         check(sentence.contains("after 0 failures"), "nothing is held back without a failure");
         let is_blamed_on_others = explained["elsewhere"].is_object() && explained["elsewhere"]["incomplete"].is_null();
-        let is_blamed_on_others =
-            is_blamed_on_others || sentence.contains("too few to have caused") && !self.has_restarted;
+        let is_blamed_on_others = is_blamed_on_others || sentence.contains("too few to have caused");
         check(is_blamed_on_others && !self.has_failed_elsewhere, "every failure came through a proxy");
         let is_about_to_lock = self.setup.rights == Rights::Full && counter.failures + 1 == self.setup.policy.threshold;
         let is_exposed = self.setup.is_in_shadow && finding == "oldPassword" && is_about_to_lock;
