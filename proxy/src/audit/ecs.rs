@@ -87,6 +87,9 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             value
         }
     };
+    if let Some(application) = event.listener().and_then(|listener| reporter.application(listener)) {
+        value["bindproxy"]["application"] = json!(application);
+    }
     value["ecs"] = json!({ "version": VERSION });
     value["observer"] = json!({ "product": "bindproxy", "type": "proxy", "name": reporter.node });
     if let Some(cluster) = reporter.cluster {

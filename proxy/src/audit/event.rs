@@ -10,7 +10,7 @@ use bindproxy_core::time::Tick;
 use bindproxy_help_desk::api::{LockedAccount, Person};
 
 use crate::admin::answers::Flush;
-use crate::config::{Config, Source};
+use crate::config::{Application, Config, Source};
 use crate::gate::NewStop;
 
 /// Times without a clock are since 1970.
@@ -46,6 +46,19 @@ pub enum Event {
     },
 }
 
+impl Event {
+    /// Returns the listener of an event about binds.
+    pub(super) fn listener(&self) -> Option<&str> {
+        match self {
+            Self::Attempts { attempted, .. } => Some(&attempted.listener),
+            Self::Spraying { news: SprayEvent::Sprayed(_, listener), .. } => Some(listener),
+            Self::Spraying { news: SprayEvent::Hit(hit), .. } => Some(&hit.listener),
+            Self::Stopped { news, .. } => Some(&news.listener),
+            Self::Locked { .. } | Self::Unlocked { .. } | Self::Flushed { .. } => None,
+        }
+    }
+}
+
 /// The process that reports an event.
 #[derive(Clone, Copy, Debug)]
 pub struct Reporter<'a> {
@@ -53,11 +66,23 @@ pub struct Reporter<'a> {
     /// `cluster.name`.
     pub cluster: Option<&'a str>,
     pub sources: &'a [Source],
+    pub applications: &'a [Application],
 }
 
 impl<'a> Reporter<'a> {
     pub(super) fn new(node: &'a str, config: &'a Config) -> Self {
-        Self { node, cluster: config.cluster.as_ref().map(|cluster| cluster.name.as_str()), sources: &config.sources }
+        Self {
+            node,
+            cluster: config.cluster.as_ref().map(|cluster| cluster.name.as_str()),
+            sources: &config.sources,
+            applications: &config.applications,
+        }
+    }
+
+    pub(super) fn application(&self, listener: &str) -> Option<&'a str> {
+        let mut all = self.applications.iter();
+        let application = all.find(|application| application.listeners.iter().any(|name| name == listener))?;
+        Some(&application.name)
     }
 
     /// Returns the address of a source, and its name in `sources`. A unix socket has neither.

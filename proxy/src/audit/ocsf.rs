@@ -21,7 +21,7 @@ const MEDIUM: u32 = 3;
 const CRITICAL: u32 = 5;
 
 pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
-    match event {
+    let mut value = match event {
         Event::Attempts { attempted, now, tick } => {
             let shown = Shown::of(attempted, *now, *tick, reporter);
             let mut value = basis(AUTHENTICATION, LOGON, LOW, FAILURE, shown.end, reporter);
@@ -104,7 +104,11 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             }
             value
         }
+    };
+    if let Some(application) = event.listener().and_then(|listener| reporter.application(listener)) {
+        value["unmapped"]["application"] = json!(application);
     }
+    value
 }
 
 fn basis(class: u32, activity: u32, severity: u32, status: u32, time: u64, reporter: &Reporter<'_>) -> Value {

@@ -78,7 +78,7 @@ fn events() -> Vec<Event> {
 
 fn lines(of: impl Fn(&Event, &Reporter<'_>) -> Value) -> Vec<Value> {
     let sources = [config::Source { cidr: "10.20.4.0/24".to_owned(), name: "Mail server".to_owned(), hint: None }];
-    let reporter = Reporter { node: "corp-1", cluster: Some("mail/corp"), sources: &sources };
+    let reporter = Reporter { node: "corp-1", cluster: Some("mail/corp"), sources: &sources, applications: &[] };
     events().iter().map(|event| of(event, &reporter)).collect()
 }
 
@@ -209,7 +209,8 @@ fn ecs_knows_every_field() {
 #[test]
 fn a_comma_in_a_dn_stays_in_the_user() {
     let flush = Flush { name: Some("CN=Weber\\, Jonas,OU=Staff,DC=corp".to_owned()), by: None };
-    let (event, reporter) = (Event::Flushed { flush, at: NOW }, Reporter { node: "a", cluster: None, sources: &[] });
+    let (event, reporter) =
+        (Event::Flushed { flush, at: NOW }, Reporter { node: "a", cluster: None, sources: &[], applications: &[] });
     assert_eq!(ocsf::line(&event, &reporter)["user"]["name"], "Weber, Jonas");
     assert_eq!(ecs::line(&event, &reporter)["user"]["name"], "Weber, Jonas");
 }

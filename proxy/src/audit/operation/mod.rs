@@ -147,6 +147,7 @@ impl<'a> Shown<'a> {
         };
         details.optional_text("cluster", self.reporter.cluster);
         details.text("listener", &connection.listener);
+        details.optional_text("application", self.reporter.application(&connection.listener));
         if let Some(has_tls) = connection.has_tls {
             details.value("tls", has_tls);
         }

@@ -58,7 +58,10 @@ fn every_record() -> Vec<AccessRecord> {
 
 fn events(format: AuditFormat, records: &[AccessRecord]) -> Vec<Value> {
     let sources = [config::Source { cidr: "10.20.4.0/24".to_owned(), name: "Mail server".to_owned(), hint: None }];
-    let mut formatter = Formatter::new(format, Reporter { node: "corp-1", cluster: Some("corp"), sources: &sources });
+    let mut formatter = Formatter::new(
+        format,
+        Reporter { node: "corp-1", cluster: Some("corp"), sources: &sources, applications: &[] },
+    );
     let mut lines = Lines::default();
     records.iter().for_each(|record| formatter.write(record, &mut lines));
     str::from_utf8(lines.text()).unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
@@ -82,7 +85,7 @@ fn ocsf_knows_every_field_and_misses_none() {
     let types: Vec<_> = events[..9].iter().map(|event| event["type_uid"].as_u64().unwrap()).collect();
     assert_eq!(types, [300_201, 300_402, 300_402, 300_403, 300_401, 300_403, 300_404, 300_103, 300_104]);
     let flush = crate::admin::answers::Flush { name: None, by: None };
-    let reporter = Reporter { node: "a", cluster: None, sources: &[] };
+    let reporter = Reporter { node: "a", cluster: None, sources: &[], applications: &[] };
     let other = audit::ocsf::line(&audit::event::Event::Flushed { flush, at: Duration::ZERO }, &reporter);
     assert_eq!(events[0]["metadata"], other["metadata"]);
     assert_eq!(events[0]["src_endpoint"], json!({ "ip": "10.20.4.17", "port": 40_000, "name": "Mail server" }));
