@@ -37,6 +37,7 @@ mod relay;
 pub mod search_cache;
 pub mod server;
 mod session;
+mod statistics;
 pub mod status;
 pub mod status_page;
 pub mod tls;

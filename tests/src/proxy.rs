@@ -94,6 +94,11 @@ impl Configuration {
         self
     }
 
+    pub fn applications(mut self, list: &str) -> Self {
+        self.sections.push(format!("applications: [{list}]"));
+        self
+    }
+
     /// Makes the proxy a member of a cluster.
     ///
     /// This writes the section `cache` too, because it names the hashing key. Give its other fields as `cache_fields`.
@@ -349,13 +354,23 @@ impl Proxy {
     pub fn restart(&mut self) {
         self.terminate();
         assert_eq!(self.wait(Duration::from_secs(60)).code(), Some(0));
+        self.start_again();
+    }
+
+    /// Starts a proxy that has ended, at the same ports.
+    pub fn start_again(&mut self) {
         self.process = Some(self.configuration.launch(self));
+    }
+
+    /// Sets the program of the next start.
+    pub fn set_program(&mut self, program: &Path) {
+        self.configuration.program = Some(program.to_owned());
     }
 
     /// Kills the proxy, and starts it again at the same ports.
     pub fn crash_and_restart(&mut self) {
         self.process.as_mut().expect("the suite needs a proxy").kill();
-        self.process = Some(self.configuration.launch(self));
+        self.start_again();
     }
 
     /// Sends `GET path` to the admin port. Returns status and body, or `None` if the proxy does not answer.

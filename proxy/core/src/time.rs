@@ -34,6 +34,7 @@ tick! {
     /// A point in cluster time, in milliseconds: members can compare it, and it jumps when a member adopts the others' time.
     ///
     /// Members send each other remaining TTLs instead of points in time, so that a skewed clock cannot lengthen a refusal.
+    #[derive(serde::Serialize, serde::Deserialize)]
     Tick
 }
 

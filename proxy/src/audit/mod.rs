@@ -8,7 +8,6 @@ mod ecs;
 pub mod event;
 mod file;
 mod lines;
-mod locks;
 mod ocsf;
 mod operation;
 mod output;
@@ -25,7 +24,6 @@ use arc_swap::ArcSwap;
 use bindproxy_core::store::sprays::{Hit, Spray, SprayEvent, Sprays};
 
 use self::event::{Event, Reporter};
-use self::locks::Locks;
 use self::output::COMPLAIN_EVERY;
 use self::writer::WriterHandle;
 use crate::admin::answers::Api;
@@ -59,7 +57,7 @@ impl Auditor {
             Ok(writer) => writer,
             Err(error) => return tracing::error!(%error, "audit events are lost, because their thread cannot start"),
         };
-        let mut locks = Locks::default();
+        let mut next_search = 0;
         for reading in 0_u32.. {
             let is_last = tokio::select! {
                 _ = &mut stopped => true,
@@ -73,10 +71,13 @@ impl Auditor {
                 events.extend(self.spraying());
                 events.extend(stops.into_iter().map(|news| self.stopped(news)));
                 events.extend(flushes.into_iter().map(|flush| Event::Flushed { flush, at: self.now() }));
-                if reading.is_multiple_of(LOCKS_EVERY) && !is_last && self.api.is_first_member() {
-                    events.extend(locks.read(self.api.locked().await, self.now()));
+                if reading >= next_search && !is_last && self.shared.status.started() {
+                    next_search = reading + LOCKS_EVERY;
+                    events.extend(self.locks().await);
                 }
                 self.write(&writer, &settings, audit, &events);
+            } else {
+                self.shared.statistics.resign_lock_watch();
             }
             self.report_overflow(settings.config.audit.as_ref());
             if is_last {
@@ -93,6 +94,17 @@ impl Auditor {
         let (now, tick) = (self.now(), self.shared.gate.time().now());
         let of = |attempted| Event::Attempts { attempted, now, tick };
         due.into_iter().map(of).collect()
+    }
+
+    async fn locks(&self) -> Vec<Event> {
+        let statistics = &self.shared.statistics;
+        if !statistics.claim_lock_watch(self.api.node_name()).await {
+            return Vec::new();
+        }
+        let changes = statistics.note_locks(self.api.locked().await);
+        let at = self.now();
+        let locked = changes.locked.into_iter().map(|account| Event::Locked { account: Box::new(account), at });
+        locked.chain(changes.unlocked.into_iter().map(|person| Event::Unlocked { person, at })).collect()
     }
 
     fn spraying(&self) -> impl Iterator<Item = Event> {

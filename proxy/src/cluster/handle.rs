@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bindproxy_core::cluster::event::{NodeEvent, Permission};
-use bindproxy_core::cluster::message::{AskId, KeyIds};
+use bindproxy_core::cluster::message::{AskId, KeyIds, NodeId};
 use bindproxy_core::cluster::owners::{Owner, Owners};
 use bindproxy_core::cluster::waiter::PeerWaiter;
 use bindproxy_core::search_cache::update::SearchUpdate;
@@ -17,6 +17,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::peers::{Awaited, Gathered, Peers};
 use super::pending_updates::PendingUpdates;
+use super::roster::Peer;
 use crate::config::Coordination;
 use crate::metrics::ClusterMetrics;
 use crate::tls::PeerTls;
@@ -37,6 +38,8 @@ pub(super) enum Input {
     Event(NodeEvent),
     /// The admin API asks every member.
     Gather { query: Option<Vec<u8>>, replies: mpsc::UnboundedSender<GatherReply> },
+    /// A query to one member, which gives way to facts and leases.
+    Query { to: NodeId, body: Vec<u8>, replies: mpsc::UnboundedSender<GatherReply> },
     /// The cluster's thread has to end.
     Stop,
 }
@@ -124,6 +127,8 @@ impl Drop for Question {
 }
 
 pub struct ClusterHandle {
+    own_run: NodeId,
+    peers: ArcSwap<Vec<Peer>>,
     inputs: mpsc::UnboundedSender<Input>,
     /// The number of queued [`Input::Learned`]s. The other inputs are bounded by the tasks that wait for them.
     pending: AtomicUsize,
@@ -149,6 +154,7 @@ impl std::fmt::Debug for ClusterHandle {
 impl ClusterHandle {
     /// Returns a handle, and its inputs for the cluster's thread.
     pub(super) fn new(
+        own_run: NodeId,
         coordination: Coordination,
         tls: PeerTls,
         report: ClusterReport,
@@ -156,6 +162,8 @@ impl ClusterHandle {
     ) -> (Arc<Self>, mpsc::UnboundedReceiver<Input>) {
         let (inputs, receiver) = mpsc::unbounded_channel();
         let handle = Self {
+            own_run,
+            peers: ArcSwap::default(),
             inputs,
             pending: AtomicUsize::new(0),
             overran: AtomicBool::new(false),
@@ -272,6 +280,28 @@ impl ClusterHandle {
         gathered.missing.append(&mut unreachable);
         gathered.missing.sort();
         gathered
+    }
+
+    /// Asks one member. Returns `None` if its connection is missing or busy, or it has not answered within `limit`.
+    pub async fn query(&self, to: NodeId, body: Vec<u8>, limit: Duration) -> Option<Vec<u8>> {
+        let (replies, mut replied) = mpsc::unbounded_channel();
+        self.inputs.send(Input::Query { to, body, replies }).ok()?;
+        match tokio::time::timeout(limit, replied.recv()).await {
+            Ok(Some(GatherReply::From(_, body))) => body,
+            Ok(Some(GatherReply::Expected { .. }) | None) | Err(_) => None,
+        }
+    }
+
+    pub fn own_run(&self) -> NodeId {
+        self.own_run
+    }
+
+    pub fn peers(&self) -> Arc<Vec<Peer>> {
+        self.peers.load_full()
+    }
+
+    pub(super) fn set_peers(&self, peers: Vec<Peer>) {
+        self.peers.store(Arc::new(peers));
     }
 
     /// Uses new certificates, authorities or hashing keys from now on. Open connections stay.

@@ -10,5 +10,6 @@ pub(crate) mod mesh;
 pub mod peers;
 mod pending_updates;
 mod report;
+pub mod roster;
 pub mod start;
 pub mod waiter;

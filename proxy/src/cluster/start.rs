@@ -108,9 +108,10 @@ pub fn start(
     let Bound { listener, settings, tls, places, address } = bound;
     let name = settings.effective_node_name();
     let report = ClusterReport { name: settings.name.clone(), node: name.clone(), joined: false, members: Vec::new() };
-    let (handle, inputs) = ClusterHandle::new(settings.coordination, tls, report, process.metrics.cluster().clone());
     // Every start gets a new random node ID, so peers never confuse it with the previous run.
     let node = NodeId(rand::rng().next_u64());
+    let (handle, inputs) =
+        ClusterHandle::new(node, settings.coordination, tls, report, process.metrics.cluster().clone());
     process.cache.set_origin(Origin::new(node.0));
     tracing::info!(cluster = %settings.name, node = %name, %address, "joining the cluster");
     let request_timeout = loaded.config.upstream_policy.request_timeout_seconds.duration();

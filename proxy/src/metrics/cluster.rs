@@ -21,6 +21,7 @@ pub struct ClusterMetrics {
     pub dropped: IntCounter,
     /// Times that this member dropped its failures, because it had to raise its cluster time too far.
     pub clock_jumps: IntCounter,
+    pub lockouts_prevented: IntCounter,
     /// Errors while accepting connections from members.
     pub accept_faults: IntCounter,
     peers: Vec<IntGauge>,
@@ -55,6 +56,7 @@ impl ClusterMetrics {
             ignored: gauge(&table::CLUSTER_OVER_BOUND),
             dropped: counter(&table::CLUSTER_DROPPED),
             clock_jumps: counter(&table::CLUSTER_CLOCK_JUMPS),
+            lockouts_prevented: counter(&table::CLUSTER_LOCKOUTS_PREVENTED),
             accept_faults: counter(&table::CLUSTER_ACCEPT_FAULTS),
             peers: gauges(&table::CLUSTER_PEERS, PeerState::LABELS),
             links: gauges(&table::CLUSTER_LINKS, MessageDirection::LABELS),

@@ -89,7 +89,7 @@ families! {
     LOCKOUT_ATTEMPTS_PREVENTED = Kind::Counter, "bindproxy_lockout_attempts_prevented_total", [],
         "Failed binds that the proxy answered itself, so that the directory could not count them towards a lockout.";
     LOCKOUTS_PREVENTED = Kind::Counter, "bindproxy_lockouts_prevented_total", [],
-        "Lockouts that did not happen because of the cache. Needs the directory's lockout policy (`lockoutPolicy` or `directory`).";
+        "Lockouts that did not happen because of the cache, by this proxy's binds alone. Needs the directory's lockout policy (`lockoutPolicy` or `directory`).";
     SHADOW_BINDS = Kind::Counter, "bindproxy_shadow_binds_total",
         [closed("would", Would::LABELS), closed("result", BindResult::LABELS)],
         "Binds in shadow mode, by what `Enforce` would have done and by the result for the client. `would=\"refuse\",result=\"success\"` is a right password that would have been refused.";
@@ -236,6 +236,8 @@ families! {
         "Comparisons of state with other members.";
     CLUSTER_LEASES = Kind::Counter, "bindproxy_cluster_leases_total", [closed("result", LeaseResult::LABELS)],
         "Binds whose name another member owns, by result.";
+    CLUSTER_LOCKOUTS_PREVENTED = Kind::Counter, "bindproxy_cluster_lockouts_prevented_total", [],
+        "This member's share of the lockouts that the cluster has prevented, counted from the binds of all members. Their sum is the cluster's count. 0 without a cluster.";
     CLUSTER_CLOCK_JUMPS = Kind::Counter, "bindproxy_cluster_clock_jumps_total", [],
         "Times that this member dropped its failed binds, because its cluster time had to be raised by more than the limit.";
     CLUSTER_ACCEPT_FAULTS = Kind::Counter, "bindproxy_cluster_accept_faults_total", [],

@@ -25,6 +25,7 @@ use crate::worker::settings::Settings;
 
 /// Interval between sweeps of the failed-bind store.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+const DEVICE_EXPIRY_INTERVAL: Duration = Duration::from_secs(600);
 
 pub(super) struct Control {
     pub shared: Arc<Shared>,
@@ -65,6 +66,8 @@ impl Control {
         tokio::spawn(reloader.clone().watch());
         tokio::spawn(discovery::run(settings.clone(), reloader.clone(), shared.dialer.clone()));
         tokio::spawn(sweep_store(shared.clone(), settings.clone()));
+        tokio::spawn(expire_devices(shared.clone()));
+        tokio::spawn(shared.statistics.clone().count_jointly());
         tokio::spawn(withdraw_failures(shared.clone(), settings.clone()));
         tokio::spawn(state_file.clone().run(settings.clone()));
         if let Some(opening) = opening {
@@ -128,6 +131,13 @@ async fn sweep_store(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
             tracing::error!(lost = stats.leases_lost, "binds ended without an outcome: please report this bug");
         }
         before = stats;
+    }
+}
+
+async fn expire_devices(shared: Arc<Shared>) {
+    loop {
+        tokio::time::sleep(DEVICE_EXPIRY_INTERVAL).await;
+        shared.gate.expire_devices();
     }
 }
 

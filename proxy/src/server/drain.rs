@@ -4,8 +4,10 @@ use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use bindproxy_core::time::ProcessTick;
+
 use super::Server;
-use super::drain_times::DrainTimes;
+use super::drain_times::{DrainTimes, STATISTICS_TIME};
 use crate::worker::Order;
 
 const DRAIN_POLL: Duration = Duration::from_millis(20);
@@ -42,7 +44,7 @@ impl Server {
                 std::thread::sleep(DRAIN_POLL);
             }
         }
-        self.leave_cluster(times.goodbye);
+        self.leave_cluster(times.goodbye, deadline.after(times.notices + times.goodbye));
         self.shared.order_all(&Order::Stop);
         // The workers end first, so that the access log gets the operations that their end cuts off.
         self.workers.into_iter().for_each(join);
@@ -58,22 +60,15 @@ impl Server {
     /// Waits until the other members have received everything that this one learned so far, at most for `limit`.
     fn hand_over(&self, limit: Duration) {
         let Some(cluster) = self.shared.gate.cluster() else { return };
-        let asking = || {
-            if let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_time().build() {
-                let gathered = runtime.block_on(cluster.gather(None, limit));
-                tracing::info!(others = gathered.answers.len(), missing = ?gathered.missing, "handed over to the other members");
-            }
-        };
-        // Needs a thread of its own, because the caller may already run inside an event loop.
-        std::thread::scope(|scope| {
-            if let Err(error) = std::thread::Builder::new().name("hand-over".to_owned()).spawn_scoped(scope, asking) {
-                tracing::error!(%error, "cannot start the hand-over thread; the other members synchronise later");
-            }
+        wait_for(async {
+            let gathered = cluster.gather(None, limit).await;
+            tracing::info!(others = gathered.answers.len(), missing = ?gathered.missing, "handed over to the other members");
         });
     }
 
-    /// Sends the other members what they have not received yet and announces the departure, at most for `limit`.
-    fn leave_cluster(&mut self, limit: Duration) {
+    /// Sends the other members what they have not received yet and announces the departure, at most for `limit`. The
+    /// statistics protect no account, so they come last, and get what is left until the `end` of the drain.
+    fn leave_cluster(&mut self, limit: Duration, end: ProcessTick) {
         let Some(cluster) = self.shared.gate.cluster() else { return };
         cluster.leave();
         let deadline = self.shared.clock.now().after(limit);
@@ -83,6 +78,7 @@ impl Server {
         if !cluster.has_left() {
             tracing::warn!("not every member received everything in time; they synchronise among themselves");
         }
+        wait_for(self.shared.statistics.hand_over(self.shared.clock.now().until(end).min(STATISTICS_TIME)));
         cluster.stop();
         if self.cluster_thread.take().is_some_and(|thread| thread.join().is_err()) {
             tracing::error!("the cluster thread panicked");
@@ -92,6 +88,20 @@ impl Server {
     fn open_sessions(&self) -> u32 {
         self.shared.workers.get().into_iter().flatten().map(|worker| worker.sessions.load(Ordering::Relaxed)).sum()
     }
+}
+
+/// Needs a thread of its own, because the caller may already run inside an event loop.
+fn wait_for(hand_over: impl Future<Output = ()> + Send) {
+    let run = || {
+        if let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_time().build() {
+            runtime.block_on(hand_over);
+        }
+    };
+    std::thread::scope(|scope| {
+        if let Err(error) = std::thread::Builder::new().name("hand-over".to_owned()).spawn_scoped(scope, run) {
+            tracing::error!(%error, "cannot start the hand-over thread; the other members synchronise later");
+        }
+    });
 }
 
 fn join(event_loop: JoinHandle<()>) {

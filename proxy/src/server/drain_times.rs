@@ -13,6 +13,8 @@ const HAND_OVER: Duration = Duration::from_secs(1);
 const NOTICE_TIME: Duration = Duration::from_millis(1_200);
 /// Time for the other members to receive the rest and the announcement that this member leaves.
 const LEAVE_TIME: Duration = Duration::from_secs(2);
+/// The longest time for handing the statistics over. They get only what the other parts have not used.
+pub(super) const STATISTICS_TIME: Duration = Duration::from_secs(8);
 
 /// The longest time that each part of a drain may take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

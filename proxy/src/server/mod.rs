@@ -33,6 +33,7 @@ use crate::clock::Clock;
 use crate::cluster;
 use crate::cluster::clock::ClusterClock;
 use crate::cluster::mesh::{Host, Process};
+use crate::cluster::roster::Peer;
 use crate::cluster::start::{Bound, ClusterError};
 use crate::cluster::waiter::Waiter;
 use crate::config::Loaded;
@@ -234,8 +235,12 @@ impl Host for ClusterHost {
         self.0.searches.on_peer_update(update);
     }
 
+    fn members_changed(&self, peers: &[Peer]) {
+        self.0.statistics.note_members(peers);
+    }
+
     fn answer(&self, query: &[u8]) -> Vec<u8> {
-        answers::answer_member(&self.0, query)
+        self.0.statistics.answer(query).unwrap_or_else(|| answers::answer_member(&self.0, query))
     }
 }
 

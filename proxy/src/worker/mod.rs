@@ -35,6 +35,7 @@ use crate::config::Config;
 use crate::gate::Gate;
 use crate::metrics::Metrics;
 use crate::search_cache::{SearchCache, Surroundings};
+use crate::statistics::Statistics;
 use crate::status::{Heartbeat, Status};
 use crate::tls::HandshakeScheduler;
 use crate::upstream::connection::connect::Dialer;
@@ -51,6 +52,7 @@ pub struct Shared {
     /// The clock of this process, for timers, heartbeats and pools.
     pub clock: Clock,
     pub gate: Arc<Gate>,
+    pub(crate) statistics: Arc<Statistics>,
     pub searches: Arc<SearchCache>,
     pub metrics: Arc<Metrics>,
     pub status: Arc<Status>,
@@ -110,6 +112,7 @@ impl Shared {
         let gate = Gate::new(cache, time, clock, metrics.clone(), workers);
         Arc::new(Self {
             clock,
+            statistics: Statistics::new(gate.clone()),
             searches: SearchCache::new(Box::new(gate.clone()), metrics.search_cache()),
             gate,
             access_log: Queues::new(workers, metrics.clone()),

@@ -280,6 +280,20 @@ fn a_lockout_that_several_members_have_prevented_counts_once() {
 }
 
 #[test]
+fn the_shares_of_members_that_count_lockouts_together_are_added() {
+    let series = [
+        (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="corp",pod="0",instance="a"}"#, "0 25 stale"),
+        (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="corp",pod="0",instance="replaced"}"#, "_ _ _ 0 5 5"),
+        (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="corp",pod="1",instance="b"}"#, "0 30 30 30 30 30"),
+        (r#"bindproxy_lockouts_prevented_total{bindproxy="corp",pod="0",instance="a"}"#, "0 55 stale"),
+        (r#"bindproxy_lockouts_prevented_total{bindproxy="corp",pod="0",instance="replaced"}"#, "_ _ _ 0 60 60"),
+        (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="single",pod="0",instance="c"}"#, "0x5"),
+        (r#"bindproxy_lockouts_prevented_total{bindproxy="single",pod="0",instance="c"}"#, "0 0 0 0 0 4"),
+    ];
+    assert_figure("Lockouts prevented, at least", &series, 60.0 + 4.0);
+}
+
+#[test]
 fn a_pod_keeps_its_line_when_it_is_replaced() {
     let series = [
         (r#"bindproxy_build_info{pod="0",instance="former",version="1"}"#, "1x5"),

@@ -30,5 +30,6 @@ mod sharing;
 mod silent_strangers;
 mod spraying;
 mod state_file;
+mod statistics;
 mod storm;
 mod versions;

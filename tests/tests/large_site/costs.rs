@@ -12,16 +12,18 @@ use crate::site::{Member, Site};
 pub(crate) fn per_bind<T>(what: &str, site: &Site, slapd: &Slapd, binds: usize, work: impl FnOnce() -> T) -> T {
     let counters = || {
         let cpu: Duration = site.members.iter().map(|member| member.proxy.process().cpu_time()).sum();
-        [cpu.as_micros() as u64, slapd.operations("Bind"), slapd.operations("Search")]
+        let sent = |member: &Member| member.proxy.metric("bindproxy_cluster_bytes_total", &[("direction", "out")]);
+        let bytes: f64 = site.members.iter().map(sent).sum();
+        [cpu.as_micros() as u64, bytes as u64, slapd.operations("Bind"), slapd.operations("Search")]
     };
     let watch = Stopwatch::start();
     let before = counters();
     let outcome = work();
     let after = counters();
-    let [cpu, forwarded, searches] = std::array::from_fn(|at| (after[at] - before[at]) as f64 / binds as f64);
+    let [cpu, bytes, forwarded, searches] = std::array::from_fn(|at| (after[at] - before[at]) as f64 / binds as f64);
     println!(
-        "{what}: {cpu:.0} µs of the proxies' CPU, {forwarded:.2} binds and {searches:.2} searches at the directory \
-         ({binds} in {:.0?})",
+        "{what}: {cpu:.0} µs of the proxies' CPU, {bytes:.0} bytes between members, {forwarded:.2} binds and \
+         {searches:.2} searches at the directory ({binds} in {:.0?})",
         watch.elapsed()
     );
     outcome

@@ -35,6 +35,19 @@ fn invented_names_take_bounded_memory() {
     assert!(peak <= MAX_PEAK_MB, "the peak of {peak:.0} MB is above {MAX_PEAK_MB} MB");
 }
 
+#[test]
+#[ignore = "a measurement: make large-site"]
+fn the_traffic_of_invented_names_between_members() {
+    let names = options::accounts() / 10;
+    let slapd = directory::start(0);
+    let site = Site::start(&slapd, 3, "");
+    let member = &site.members[0].proxy;
+    println!();
+    for what in ["an invented name", "an invented name again"] {
+        assert_eq!(costs::per_bind(what, &site, &slapd, names, || flood(&member.endpoint(), 0..names, 1)), names);
+    }
+}
+
 /// Returns how many names got "wrong password" each time.
 ///
 /// Connections that are opened one after the other go to different workers, so a repeated name is in the tables of all.

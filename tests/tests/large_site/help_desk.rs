@@ -43,3 +43,8 @@ pub(crate) fn prevented_lockouts(site: &Site) -> usize {
     }
     report["total"]["lockoutsPrevented"].as_u64().expect("a known lockout policy") as usize
 }
+
+pub(crate) fn failed_binds(site: &Site) -> usize {
+    let total = &site.ask("report?days=7")["total"];
+    (total["refused"].as_u64().expect("a count") + total["forwarded"].as_u64().expect("a count")) as usize
+}

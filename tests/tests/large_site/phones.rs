@@ -3,10 +3,10 @@
 use std::net::Ipv4Addr;
 
 use crate::clients::{self, Service};
-use crate::directory::{self, Person, THRESHOLD};
+use crate::directory::{self, Person};
 
-/// A member counts a prevented lockout only if it has seen enough failures itself. Of this many, one of three members has.
-pub(crate) const TRIES: usize = 3 * THRESHOLD;
+/// Enough to lock directly, although hardly any member sees five of them.
+pub(crate) const TRIES: usize = 8;
 
 pub(crate) fn address(owner: Person) -> Ipv4Addr {
     Ipv4Addr::from_bits(Ipv4Addr::new(127, 64, 0, 1).to_bits() + owner.0 as u32)

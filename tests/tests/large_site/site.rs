@@ -10,6 +10,7 @@ use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::Stopwatch;
 use bindproxy_tests::{ports, wait};
 use serde_json::Value;
 
@@ -38,11 +39,32 @@ impl Site {
             let starting: Vec<_> = (0..size).map(|number| start(cluster.member(number))).collect();
             starting.into_iter().map(|thread| thread.join().expect("a member has not started")).collect()
         });
-        for Member { proxy, .. } in &members {
-            proxy.wait_for_gauge("bindproxy_cluster_peers", &[("state", "alive")], (size - 1) as f64);
-            wait::until_true("the survey", wait::PATIENCE, || proxy.log().contains("the state of accounts can"));
+        let site = Self { members, typing_errors: Cell::new(0), _certificates: certificates };
+        site.wait_until_whole();
+        site
+    }
+
+    /// Replaces the members one by one, with the default drain. Returns the longest drain.
+    pub(crate) fn roll(&mut self) -> Duration {
+        let mut longest = Duration::ZERO;
+        for number in (0..self.members.len()).rev() {
+            let proxy = &mut self.members[number].proxy;
+            let drain = Stopwatch::start();
+            proxy.terminate();
+            assert!(proxy.wait(wait::PATIENCE).success());
+            longest = longest.max(drain.elapsed());
+            proxy.start_again();
+            self.wait_until_whole();
         }
-        Self { members, typing_errors: Cell::new(0), _certificates: certificates }
+        longest
+    }
+
+    fn wait_until_whole(&self) {
+        for Member { proxy, .. } in &self.members {
+            proxy.wait_for_gauge("bindproxy_cluster_peers", &[("state", "alive")], (self.members.len() - 1) as f64);
+            let knows_policy = || proxy.get("/api/v1/report").is_some_and(|(_, it)| it.contains("lockoutsPrevented"));
+            wait::until_true("the lockout policy", wait::PATIENCE, knows_policy);
+        }
     }
 
     pub(crate) fn service(&self) -> Service {

@@ -1,11 +1,14 @@
-//! Everybody logs in. Then every tenth person gets a new password, and her phone goes on with the old one.
+//! Everybody logs in. Then every tenth person gets a new password, and her phone goes on with the old one. In the end,
+//! all members are replaced.
+
+use std::time::Duration;
 
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::wait::Stopwatch;
 
 use crate::audit::Audited;
 use crate::clients::Service;
-use crate::directory::{self, HELP_DESK, Person, STAFF_PASSWORD, THRESHOLD};
+use crate::directory::{self, HELP_DESK, Person, STAFF_PASSWORD};
 use crate::help_desk::{self, CALLERS};
 use crate::phones::{self, TRIES};
 use crate::site::{AUDIT_INTERVAL_SECONDS, Site};
@@ -20,7 +23,7 @@ fn nobody_locks_and_the_help_desk_is_told_the_truth() {
     let direct_locks = phones::locks_without_proxy(phones);
     let mut slapd = directory::start(accounts);
     costs::search_for_locks(&mut slapd);
-    let site = Site::start(&slapd, 3, "");
+    let mut site = Site::start(&slapd, 3, "");
     let mut service = site.service();
     let mut promises = Promises::default();
 
@@ -29,9 +32,27 @@ fn nobody_locks_and_the_help_desk_is_told_the_truth() {
     // The first login after a change waits 250 ms, so a few clients would need minutes.
     refused += site.service().with_parallel_clients(64).log_in(0..phones, Person::second_password);
 
+    let failed_before = help_desk::failed_binds(&site);
+    let typists = phones..phones + phones / 10;
+    for _ in 0..TRIES {
+        service.log_in(typists.clone(), |_| "mistyped".to_owned());
+        refused += site.service().with_parallel_clients(64).log_in(typists.clone(), Person::first_password);
+    }
+    std::thread::sleep(Duration::from_secs(3));
+    let invented = help_desk::prevented_lockouts(&site);
+    promises.judge(invented == 0, format!("{invented} lockouts are counted for {} people who mistype", typists.len()));
+
     let polling = Stopwatch::start();
-    let odd_answers = phones_poll(&site, &slapd, &mut service, phones);
+    let poll = || phones::poll(&mut service, phones, TRIES);
+    let odd_answers = costs::per_bind("a phone's try", &site, &slapd, phones * TRIES, poll);
     promises.judge(odd_answers == 0, format!("{odd_answers} tries of phones got another answer than 49"));
+    let failed = help_desk::failed_binds(&site) - failed_before;
+    promises.judge(failed == (phones + typists.len()) * TRIES, format!("the report has {failed} more failed binds"));
+    costs::memory(&format!("with {phones} stale phones too"), &site);
+    let before = help_desk::failed_binds(&site);
+    println!("all members are replaced; the longest drain took {:.1?}", site.roll());
+    let after = help_desk::failed_binds(&site);
+    promises.judge(after == before, format!("the report has {after} of its {before} failed binds"));
     // The first failure makes an event, so does each whole interval, and one more has the rest.
     let allowed_events = 2 + polling.elapsed().as_secs() / AUDIT_INTERVAL_SECONDS;
     judge_audit(&Audited::read(&site, phones), phones, allowed_events, &mut promises);
@@ -46,7 +67,6 @@ fn nobody_locks_and_the_help_desk_is_told_the_truth() {
     if options::keeps_running() {
         print_addresses(&site);
     }
-    costs::memory(&format!("with {phones} stale phones too"), &site);
     while options::keeps_running() {
         std::thread::park();
     }
@@ -79,18 +99,6 @@ fn everybody_logs_in(site: &Site, slapd: &Slapd, service: &mut Service, accounts
     }
     costs::memory(&format!("with {accounts} accounts"), site);
     refused
-}
-
-/// Returns how many answers were not "wrong password".
-fn phones_poll(site: &Site, slapd: &Slapd, service: &mut Service, phones: usize) -> usize {
-    let mut odd_answers = 0;
-    for tries in (THRESHOLD..=TRIES).step_by(THRESHOLD) {
-        let what = format!("a phone's try, up to the {tries}th");
-        odd_answers +=
-            costs::per_bind(&what, site, slapd, phones * THRESHOLD, || phones::poll(service, phones, THRESHOLD));
-        println!("prevented lockouts after {tries} tries: {}", help_desk::prevented_lockouts(site));
-    }
-    odd_answers
 }
 
 fn judge_audit(audited: &Audited, phones: usize, allowed_events: u64, promises: &mut Promises) {

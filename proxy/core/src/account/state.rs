@@ -76,7 +76,7 @@ pub struct AccountState {
 }
 
 /// Identifies an account by its entry's unique ID, whatever name was used for it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub struct AccountId(pub [u8; 16]);
 
 /// A hash of an account and the last change of its password. It stands for the present password without knowing it.

@@ -21,10 +21,12 @@ pub(crate) const LOGIN_SLOTS: u64 = 4;
 pub(crate) const GUESS_LIMIT: u64 = 8;
 /// The bit of a joining member that is about to restore a state file.
 pub(crate) const RESTORING: u64 = 16;
+/// The bit of a member that counts prevented lockouts together with the others, and takes over their statistics.
+pub const STATISTICS: u64 = 32;
 
 /// One run of a member: a random number, new at every start, so that a restarted pod is never confused with its
 /// previous run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct NodeId(pub u64);
 
 /// Identifies a hashing key without revealing it ([`crate::store::Keys`]).

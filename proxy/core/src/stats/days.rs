@@ -91,6 +91,17 @@ impl Days {
         }
     }
 
+    /// Adds the counts of another process.
+    pub fn add(&mut self, day: Day, counts: Counts) {
+        match self.0.binary_search_by_key(&day, |(day, _)| *day) {
+            Ok(at) => self.0[at].1.add(counts),
+            Err(at) => self.0.insert(at, (day, counts)),
+        }
+        if self.0.len() > MAX_DAYS {
+            self.0.pop_front();
+        }
+    }
+
     /// Returns the days from `first` on, the oldest first.
     pub fn since(&self, first: Day) -> impl Iterator<Item = (Day, Counts)> + '_ {
         self.0.iter().copied().filter(move |(day, _)| *day >= first)

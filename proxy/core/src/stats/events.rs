@@ -26,7 +26,7 @@ pub enum Event {
     RightPassword,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedEvent {
     pub event: Event,
     pub name: NameKey,
@@ -82,6 +82,38 @@ impl EventLog {
         self.counts.retain(|(day, _), _| *day >= today.first_of(MAX_DAYS as u32));
     }
 
+    /// Adds the listed events of another process. One that both have recorded counts once.
+    pub fn add_listed(&mut self, mut events: Vec<RecordedEvent>, policy: Option<&LockoutPolicy>) {
+        let unlisted = self.unlisted();
+        events.extend(self.latest.drain(..));
+        events.sort_by_key(|recorded| recorded.at);
+        self.counts.clear();
+        self.last_times.clear();
+        self.add_unlisted(&unlisted);
+        for recorded in events {
+            self.record(recorded, policy);
+        }
+    }
+
+    /// Adds events of which only the number is known.
+    pub fn add_unlisted(&mut self, counts: &[(Day, Event, u64)]) {
+        for &(day, event, count) in counts {
+            let sum = self.counts.entry((day, event)).or_default();
+            *sum = sum.saturating_add(count);
+        }
+    }
+
+    /// Returns the numbers of the events that are no longer listed.
+    pub fn unlisted(&self) -> Vec<(Day, Event, u64)> {
+        let mut counts = self.counts.clone();
+        for recorded in &self.latest {
+            if let Some(count) = counts.get_mut(&(Day::of_unix(recorded.at), recorded.event)) {
+                *count = count.saturating_sub(1);
+            }
+        }
+        counts.into_iter().filter(|(_, count)| *count > 0).map(|((day, event), count)| (day, event, count)).collect()
+    }
+
     /// Returns the number of each event on each day from `first` on.
     pub fn counts(&self, first: Day) -> Vec<(Day, Event, u64)> {
         let all = self.counts.iter().map(|(&(day, event), &count)| (day, event, count));
@@ -97,6 +129,24 @@ impl EventLog {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_inherited_event_that_is_known_already_counts_once() {
+        let log_of = |names: &[u8]| {
+            let mut log = EventLog::new(3);
+            for &name in names {
+                let at = 100 * u64::from(name);
+                log.record(RecordedEvent { event: Event::RightPassword, name: NameKey([name; 16]), at }, None);
+            }
+            log
+        };
+        let mut heir = log_of(&[1, 3, 5, 7]);
+        let leaver = log_of(&[2, 4, 5, 6, 7]);
+        heir.add_unlisted(&leaver.unlisted());
+        heir.add_listed(leaver.latest(Day(0)), None);
+        assert_eq!(heir.counts(Day(0)), [(Day(0), Event::RightPassword, 7)]);
+        assert_eq!(heir.latest(Day(0)).iter().map(|event| event.at).collect::<Vec<_>>(), [500, 600, 700]);
+    }
 
     #[test]
     fn each_event_counts_once_for_31_days_although_the_list_is_short() {

@@ -3,7 +3,7 @@
 use super::password_counter::PasswordCounter;
 
 /// What happened to a bind that was answered with code 49.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Failed {
     /// The directory refused it.
     Forwarded(PasswordCounter),
@@ -22,7 +22,7 @@ pub enum Failed {
 }
 
 /// The kinds of one device's failed binds, and their passwords.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Tally {
     /// The binds that reached the directory.
     pub forwarded: u64,

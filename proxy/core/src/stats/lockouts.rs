@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
 use super::failed::Failed;
 use super::password_counter::PasswordCounter;
@@ -42,7 +43,7 @@ struct Set {
 }
 
 /// The failures of one name since its last success, without a pause after which the directory forgets them.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct FailureStreak {
     name: NameKey,
     /// When clients sent the latest of them. At most as many as prove a lockout are kept.
@@ -56,6 +57,31 @@ struct FailureStreak {
     last: Tick,
     /// Until then, the account would be locked without the cache, and the directory would count nothing.
     locked_until: Tick,
+}
+
+/// A copy of some sets, for a member that joins.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Page {
+    first: usize,
+    sets: Vec<Vec<FailureStreak>>,
+}
+
+impl Page {
+    /// A page ends with the set that takes it beyond about so many bytes.
+    const BYTES: usize = 64 * 1024;
+
+    /// Returns the first set of the next page.
+    pub fn next(&self) -> Option<usize> {
+        Some(self.first.saturating_add(self.sets.len())).filter(|next| *next < SETS)
+    }
+
+    pub(super) fn covers(&self, name: &NameKey) -> bool {
+        (self.first..self.next().unwrap_or(SETS)).contains(&set_of(name))
+    }
+}
+
+fn set_of(name: &NameKey) -> usize {
+    name.short() as usize % SETS
 }
 
 impl Default for Lockouts {
@@ -128,8 +154,33 @@ impl Lockouts {
         self.0.iter().filter_map(|set| set.lock().lost_until).max()
     }
 
+    /// Returns until when the account would be locked without the cache, or `None` if the name has no failures.
+    pub(super) fn locked_until(&self, name: &NameKey) -> Option<Tick> {
+        self.set(name).lock().streaks.iter().find(|streak| streak.name == *name).map(|streak| streak.locked_until)
+    }
+
+    pub(super) fn page(&self, first: usize) -> Page {
+        let mut page = Page { first, sets: Vec::new() };
+        let mut bytes = 0;
+        for set in self.0.iter().skip(first) {
+            for streak in &*page.sets.push_mut(set.lock().streaks.clone()) {
+                bytes += size_of::<FailureStreak>() + streak.sent.len() * size_of::<Tick>();
+            }
+            if bytes > Page::BYTES {
+                break;
+            }
+        }
+        page
+    }
+
+    pub(super) fn replace(&self, page: Page) {
+        for (set, streaks) in self.0.iter().skip(page.first).zip(page.sets) {
+            set.lock().streaks = streaks;
+        }
+    }
+
     fn set(&self, name: &NameKey) -> &Mutex<Set> {
-        &self.0[name.short() as usize % SETS]
+        &self.0[set_of(name)]
     }
 }
 

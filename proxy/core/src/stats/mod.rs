@@ -1,9 +1,11 @@
 //! Counts failed binds for the reports: by device, by day, and the lockouts that they would have caused. No decision
 //! about a bind uses any of it.
 
+pub mod continuity;
 pub mod days;
 pub mod events;
 mod failed;
+pub mod joint;
 pub mod lockouts;
 pub mod offenders;
 mod password_counter;

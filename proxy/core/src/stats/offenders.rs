@@ -1,10 +1,13 @@
 //! Finds the devices that keep sending wrong passwords, with a bounded table of the most frequent ones.
 
+mod inherit;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use hashbrown::HashTable;
 
+pub use self::inherit::{KEPT_FOR, Losses};
 use super::failed::{Failed, Tally};
 use super::ranking::{ACTIVE_FOR, Offender, Ranking};
 use crate::store::{NameKey, Source};
@@ -102,11 +105,10 @@ impl Offenders {
     pub fn record(&mut self, device: &Device<'_>, failed: Failed, now: Tick) {
         let &Device { key, name: _, source, listener } = device;
         let tally = Tally::of(failed);
-        let known = self.index.find(hash(&key, source), |&at| {
-            let pair = &self.pairs[at as usize].offender;
-            pair.key == key && pair.source == source
-        });
-        let Some(at) = known.map(|&at| at as usize) else { return self.add(device, tally, now) };
+        let Some(at) = self.position(&key, source) else {
+            self.add(first_bind(device, tally, now), now);
+            return;
+        };
         let pair = &mut self.pairs[at].offender;
         // Alice's phone was mended last month, and today she mistypes at the same mail server. Added up, that would look
         // like the phone again. A weekly job keeps its counts, because its password stays the same.
@@ -149,16 +151,33 @@ impl Offenders {
         if has_lost_active { self.displaced_count } else { 0 }
     }
 
+    #[inline]
+    fn position(&self, key: &NameKey, source: Source) -> Option<usize> {
+        let known = self.index.find(hash(key, source), |&at| {
+            let pair = &self.pairs[at as usize].offender;
+            pair.key == *key && pair.source == source
+        });
+        known.map(|&at| at as usize)
+    }
+
+    /// Returns the position of the new pair.
     #[cold]
-    fn add(&mut self, device: &Device<'_>, tally: Tally, now: Tick) {
+    fn add(&mut self, mut offender: Offender, now: Tick) -> usize {
         let at = if self.pairs.len() < self.capacity { self.pairs.len() } else { self.make_room(now) };
         let overcount = self.unlisted(now);
-        self.put(at, Offender { failures: overcount + 1, overcount, ..first_bind(device, tally, now) });
+        offender.failures += overcount;
+        offender.overcount += overcount;
+        self.put(at, offender);
+        self.add_to_index(at);
+        at
+    }
+
+    fn add_to_index(&mut self, at: usize) {
         let hash_at = |&at: &u32| {
             let pair = &self.pairs[at as usize].offender;
             hash(&pair.key, pair.source)
         };
-        self.index.insert_unique(hash(&device.key, device.source), at as u32, hash_at);
+        self.index.insert_unique(hash_at(&(at as u32)), at as u32, hash_at);
     }
 
     #[cold]

@@ -12,7 +12,7 @@ use crate::time::Tick;
 pub const ACTIVE_FOR: Duration = Duration::from_secs(86_400);
 
 /// A name and a source that sends wrong passwords.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Offender {
     pub key: NameKey,
     /// The name as it was first sent, cut to [`super::offenders::MAX_NAME`] bytes.

@@ -33,7 +33,7 @@ impl fmt::Debug for HashKey {
 }
 
 /// The keyed hash of a name, after folding.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub struct NameKey(pub [u8; 16]);
 
 impl NameKey {

@@ -7,7 +7,7 @@ use std::num::NonZeroU32;
 /// A client's network address, or "local" for Unix sockets, and the application that its listener belongs to.
 ///
 /// Only [`Self::tag`] goes by the application. Quotas and logs go by the address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub struct Source {
     address: Option<IpAddr>,
     application: Option<ApplicationId>,

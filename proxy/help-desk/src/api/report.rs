@@ -14,7 +14,8 @@ pub struct Report {
     /// which all members that answered have counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counted_since: Option<String>,
-    /// True if a table was full, so that there may have been more lockouts, and more right passwords in shadow mode.
+    /// True if there may have been more lockouts, and more right passwords in shadow mode: a table was full, or not all
+    /// members count together.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_least: bool,
     pub total: DayReport,

@@ -7,7 +7,7 @@ use bindproxy_terminal::{safe, whole};
 use super::layout::table;
 use super::offenders::{offenders, with_held_back};
 use crate::api::{DayReport, Offender, Offenders, Report, ShadowReport};
-use crate::words::{LOCKOUTS_MAY_BE_MORE, counted, number};
+use crate::words::{counted, number};
 
 pub fn report(report: &Report) -> String {
     let Report { days, counted_since, at_least, total, by_day, shadow, devices } = report;
@@ -33,11 +33,10 @@ pub fn report(report: &Report) -> String {
     if total.lockouts_prevented.is_none() {
         text += "Lockouts are unknown without the directory's lockout policy: write lockoutPolicy, or directory so that \
                  bindproxy reads it.\n";
-    } else if devices.answered.len() > 1 {
-        let _ = writeln!(text, "{LOCKOUTS_MAY_BE_MORE}");
     }
     if *at_least && shadow.is_some() {
-        text += "A table was full, so the lockouts and right passwords of shadow mode may be more, too.\n";
+        text +=
+            "Not every bind could be counted, so the lockouts and right passwords of shadow mode may be more, too.\n";
     }
     if let Some(since) = counted_since {
         let _ = writeln!(text, "Counted since {}; earlier days are missing or incomplete.", safe(since));
@@ -143,12 +142,6 @@ mod tests {
     #[test]
     fn beyond_the_size_of_a_table_the_lockouts_are_a_lower_bound() {
         assert_eq!(report(&Report { at_least: true, ..sample_report() }).matches(" at least 3\n").count(), 3);
-    }
-
-    #[test]
-    fn a_cluster_says_that_its_members_count_lockouts_apart() {
-        let devices = Offenders { answered: vec!["corp-0".to_owned(), "corp-1".to_owned()], ..Offenders::default() };
-        assert!(report(&Report { devices, ..sample_report() }).contains(LOCKOUTS_MAY_BE_MORE));
     }
 
     #[test]

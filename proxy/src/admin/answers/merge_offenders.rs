@@ -18,6 +18,7 @@ use bindproxy_terminal::Escaped;
 use serde::{Deserialize, Serialize};
 
 use super::query::{self, Hex, milliseconds};
+use crate::gate::Extent;
 use crate::worker::applications::Applications;
 
 /// The most pairs that a member sends, which is also the most that the API shows.
@@ -46,6 +47,19 @@ pub(super) struct Complete {
     pub(super) for_milliseconds: u64,
     /// True if a SASL login has failed.
     pub(super) has_nameless: bool,
+    /// With what the member has inherited. Releases up to 0.5.0 do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) extent: Option<Extent>,
+}
+
+impl Complete {
+    /// Notes that a bind of so many milliseconds ago is missing.
+    pub(super) fn note_gap(&mut self, age: u64) {
+        self.for_milliseconds = self.for_milliseconds.min(age);
+        if let Some(extent) = &mut self.extent {
+            extent.note_gap(age);
+        }
+    }
 }
 
 /// A pair of name and source.
@@ -164,7 +178,7 @@ pub(super) fn drop_outdated(views: &mut [(String, View)]) {
     for (_, view) in views {
         let dropped = view.pairs.extract_if(.., is_outdated).map(|pair| pair.last_seen_milliseconds_ago).min();
         if let Some((complete, dropped)) = view.complete.as_mut().zip(dropped) {
-            complete.for_milliseconds = complete.for_milliseconds.min(dropped);
+            complete.note_gap(dropped);
         }
     }
 }

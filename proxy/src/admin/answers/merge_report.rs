@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::packed_events::{PackedEvents, prefix};
 use super::query::{self, Hex};
-use crate::gate::Gate;
+use crate::gate::{Extent, Gate};
 
 /// A release up to 0.4.0 that lists so many events may have left some out.
 const MAX_EVENTS_OF_EARLIER_RELEASES: usize = 2_800;
@@ -35,18 +35,19 @@ pub(super) struct View {
     event_counts: Option<Vec<(Day, Event, u64)>>,
     #[serde(default)]
     may_have_missed_lockouts: bool,
+    /// Set by a member that hands its counts over, and counts lockouts together with the others. Releases up to 0.5.0 do
+    /// neither.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) extent: Option<Extent>,
 }
 
 impl View {
     pub(super) fn of(gate: &Gate, first: Day) -> Self {
-        let mut days = BTreeMap::<Day, Counts>::new();
-        for worker in gate.days() {
-            worker.since(first).for_each(|(day, counts)| days.entry(day).or_default().add(counts));
-        }
         let (counts, latest) = gate.events(first);
         Self {
             since: gate.counted_since(),
-            days: days.into_iter().collect(),
+            days: gate.days(first),
+            extent: gate.cluster().map(|_| gate.extent()),
             events: latest.into_iter().map(|RecordedEvent { event, name, at }| (event, Hex(name.0), at)).collect(),
             packed_events: PackedEvents::default(),
             event_counts: Some(counts),
@@ -83,12 +84,15 @@ pub(super) struct Sums {
 impl Sums {
     /// Adds up the views, and counts an event that several members have recorded only once.
     ///
-    /// Of the events that are no longer listed, nothing tells which are the same. The cluster then had at least as many
-    /// as its busiest member.
+    /// Members that count lockouts together record each once. With releases up to 0.5.0, nothing tells which of the events
+    /// that are no longer listed are the same, and the cluster had at least as many as its busiest member.
     pub(super) fn of(views: impl IntoIterator<Item = View>, policy: Option<&LockoutPolicy>) -> Self {
         let (mut sums, mut days, mut listed) = (Self::default(), BTreeMap::<Day, Counts>::new(), Vec::new());
         let mut of_members = BTreeMap::<(Day, Event), Vec<u64>>::new();
-        for View { since, days: counted, events, packed_events, event_counts, may_have_missed_lockouts } in views {
+        let mut joint = EventCounts::new();
+        for View { since, days: counted, events, packed_events, event_counts, may_have_missed_lockouts, extent } in
+            views
+        {
             sums.since = sums.since.max(since);
             for (day, counts) in counted {
                 days.entry(day).or_default().add(counts);
@@ -102,12 +106,23 @@ impl Sums {
                 Some(counts) => counts.into_iter().map(|(day, event, count)| ((day, event), count)).collect(),
                 None => count_by_day(&each_once(own.clone(), policy)),
             };
-            counts.into_iter().for_each(|(key, count)| of_members.entry(key).or_default().push(count));
+            for (key, count) in counts {
+                if extent.is_some() {
+                    let sum = joint.entry(key).or_default();
+                    *sum = sum.saturating_add(count);
+                } else {
+                    of_members.entry(key).or_default().push(count);
+                }
+            }
             listed.extend(own);
         }
         sums.by_day = days.into_iter().collect();
         let with_duplicates = count_by_day(&listed);
         sums.events = count_by_day(&each_once(listed, policy));
+        for (key, count) in joint {
+            let duplicates = with_duplicates.get(&key).unwrap_or(&0) - sums.events.get(&key).unwrap_or(&0);
+            of_members.entry(key).or_default().push(count.saturating_sub(duplicates));
+        }
         for (key, counts) in of_members {
             if counts.iter().copied().fold(0, u64::saturating_add) > with_duplicates.get(&key).copied().unwrap_or(0) {
                 sums.at_least |= counts.len() > 1;
@@ -214,6 +229,18 @@ mod tests {
             (sums.count(Event::LockoutPrevented), sums.at_least)
         };
         assert_eq!([sum(&[1, 1]), sum(&[480_000]), sum(&[70, 90])], [(1, false), (480_000, false), (90, true)]);
+    }
+
+    #[test]
+    fn members_that_count_together_are_exact_beyond_their_lists() {
+        let member = |count| View {
+            events: vec![(Event::LockoutPrevented, ALICE, DAY)],
+            event_counts: Some(vec![(Day(1), Event::LockoutPrevented, count)]),
+            extent: Some(Extent { began: 0, gap: None, members: 2 }),
+            ..View::default()
+        };
+        let sums = Sums::of([member(70), member(90)], None);
+        assert_eq!((sums.count(Event::LockoutPrevented), sums.at_least), (159, false));
     }
 
     #[test]

@@ -11,7 +11,7 @@ use bindproxy_help_desk::api::{
     Offender, Offenders, Report, SprayReport, StatusReport, Unresolved,
 };
 use bindproxy_help_desk::words::rfc3339;
-use bindproxy_status::{MemberState, PodCertificate, PodCluster, PodMember, PodStatus};
+use bindproxy_status::{PodCertificate, PodCluster, PodMember, PodStatus};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
@@ -111,13 +111,6 @@ impl Api {
     /// Returns the name of this process, as other members see it.
     pub fn node_name(&self) -> &str {
         &self.node_name
-    }
-
-    /// Returns true for exactly one member of the cluster, while all of them are connected.
-    pub fn is_first_member(&self) -> bool {
-        let report = self.peers.report();
-        let mut others = report.iter().flat_map(|report| &report.members);
-        !others.any(|other| other.state == MemberState::Alive && other.name < self.node_name)
     }
 
     fn directory_lookup(&self) -> DirectoryLookup {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bindproxy_core::account::AccountId;
 use bindproxy_core::stats;
+use bindproxy_core::stats::offenders::KEPT_FOR;
 use bindproxy_core::store::{NameKey, ShortHash};
 use bindproxy_help_desk::api::Offender;
 use bindproxy_help_desk::finding::Coverage;
@@ -16,7 +17,7 @@ use super::merge_offenders::{Complete, MAX_PAIRS, View};
 use super::pasted::folded;
 use super::query::{Hex, Query, Wanted, milliseconds};
 use super::{Answers, Api};
-use crate::metrics::{BindDecision, BindResult};
+use crate::gate::Extent;
 use crate::worker::Shared;
 
 /// This many accounts fit into one query, together with the keys of all their names.
@@ -109,23 +110,26 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
         }
     };
     let forgotten = ranking.pairs.iter().filter_map(|pair| pair.forgotten_until).chain(ranking.forgotten_until);
-    let forgotten = forgotten.map(|until| now.since(until));
-    let complete = Complete {
-        for_milliseconds: milliseconds(forgotten.fold(shared.status.uptime(shared.clock.now()), Duration::min)),
-        has_nameless: shared.metrics.bind_count(BindDecision::Sasl, BindResult::InvalidCredentials) > 0,
+    let extent = gate.extent();
+    let mut complete = Complete {
+        for_milliseconds: milliseconds(shared.status.uptime(shared.clock.now())).min(extent.gap.unwrap_or(u64::MAX)),
+        has_nameless: gate.has_nameless_failures(),
+        extent: Some(extent),
     };
+    complete.note_gap(milliseconds(forgotten.map(|until| now.since(until)).fold(KEPT_FOR, Duration::min)));
     let mut view = View::of(&ranking, now);
     view.complete = Some(complete);
     view.aliases = aliases.iter().map(|(id, key)| (Hex(id.0), key.short())).collect();
     view
 }
 
-/// Says how far back the members' tables of devices are complete. That is the shortest time of any member, and it is
-/// known only if every member has answered and reported its own.
+/// Says how far back the members' tables of devices are complete. That is known only if every member has answered and
+/// reported its own time.
 fn coverage(views: &[(String, View)], mut incomplete_nodes: Vec<String>) -> Coverage {
     incomplete_nodes.extend(views.iter().filter(|(_, view)| view.complete.is_none()).map(|(node, _)| node.clone()));
     let extents = || views.iter().filter_map(|(_, view)| view.complete);
-    match extents().map(|complete| complete.for_milliseconds).min() {
+    let with_inherited = Extent::of_all(&extents().map(|complete| complete.extent).collect::<Vec<_>>());
+    match with_inherited.or(extents().map(|complete| complete.for_milliseconds).min()) {
         _ if extents().any(|complete| complete.has_nameless) => Coverage::Nameless,
         Some(shortest) if incomplete_nodes.is_empty() => Coverage::Exact(Duration::from_millis(shortest)),
         Some(_) | None => Coverage::Untold(incomplete_nodes),

@@ -1,5 +1,7 @@
 //! Answers `report`, for the whole cluster.
 
+use std::time::Duration;
+
 use bindproxy_core::account::Lockout;
 use bindproxy_core::stats::days::Day;
 use bindproxy_core::stats::events::Event;
@@ -9,18 +11,27 @@ use bindproxy_help_desk::words::rfc3339;
 use super::merge_report::{Sums, View};
 use super::next_bind::shadow_listeners;
 use super::{Answers, Api, Query, merge_offenders};
+use crate::gate::Extent;
 
 impl Api {
     pub(super) async fn report_of_all(&self, days: u32) -> Report {
         let gate = &self.shared.gate;
-        let now = self.shared.clock.since_1970().as_secs();
+        let asked_at = self.shared.clock.since_1970();
+        let now = asked_at.as_secs();
         let first = Day::of_unix(now).first_of(days);
         let begin = u64::from(first.0) * 86_400;
         let Answers { views, missing } =
             self.ask_all(&Query::Report { first, packed: true }, View::of(gate, first)).await;
         let lockout = gate.lockout();
         let policy = lockout.and_then(Lockout::policy);
+        let extents: Vec<_> = views.iter().map(|(_, view)| view.extent).collect();
         let sums = Sums::of(views.into_iter().map(|(_, view)| view), policy.as_ref());
+        let since = match Extent::of_all(&extents) {
+            Some(age) => asked_at.saturating_sub(Duration::from_millis(age)).as_secs(),
+            None => sums.since,
+        };
+        // A member of an earlier release counts a lockout only if it has seen enough failures itself.
+        let has_earlier_release = gate.cluster().is_some() && extents.contains(&None);
 
         let mut devices = self.offenders_of_all(merge_offenders::MAX_PAIRS, Some(now.saturating_sub(begin))).await;
         devices.missing.extend(missing);
@@ -29,11 +40,11 @@ impl Api {
         self.describe(&mut devices.offenders).await;
 
         let (total, by_day) = sums.report(lockout.is_some());
-        let counted_since = (sums.since > begin).then(|| rfc3339(i64::try_from(sums.since).unwrap_or(i64::MAX)));
+        let counted_since = (since > begin).then(|| rfc3339(i64::try_from(since).unwrap_or(i64::MAX)));
         Report {
             days,
             counted_since,
-            at_least: sums.at_least,
+            at_least: sums.at_least || has_earlier_release,
             total,
             by_day,
             shadow: self.compared_with_directory(&sums),

@@ -20,7 +20,8 @@ use crate::metrics::cluster::MessageKind;
 pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(6);
 /// The time that a closing connection has to write what is queued.
 pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Answers to searches are dropped while this many bytes wait, so that they never delay a lease or the report of a write.
+/// Statistics and answers to searches are dropped while this many bytes wait, so that they never delay a lease or the report
+/// of a write.
 const BUSY_QUEUE_BYTES: usize = 256 * 1024;
 /// The most bytes that a TLS record holds.
 const READ_BYTES: usize = 16 * 1024;
@@ -81,12 +82,16 @@ impl Link {
         })
     }
 
+    pub(super) fn is_busy(&self) -> bool {
+        self.outbox.bytes() > BUSY_QUEUE_BYTES
+    }
+
     /// Queues a message.
     pub(super) fn send(&self, message: &Message, frame: &Frame, repairable: bool, now: ProcessTick) -> Pushed {
         if matches!(message, Message::Ping { .. }) && self.unanswered.get().is_none() {
             self.unanswered.set(Some(now));
         }
-        if repairable && matches!(message, Message::Searches { .. }) && self.outbox.bytes() > BUSY_QUEUE_BYTES {
+        if repairable && matches!(message, Message::Searches { .. }) && self.is_busy() {
             return Pushed::Dropped;
         }
         self.outbox.push(frame, repairable)

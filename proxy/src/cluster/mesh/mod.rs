@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use bindproxy_core::cluster::event::{Direction, LinkId, NodeEvent, Permission};
 use bindproxy_core::cluster::members::State;
-use bindproxy_core::cluster::message::{AskId, Hello, NodeId, OLDEST_PROTOCOL, PROTOCOL};
+use bindproxy_core::cluster::message::{AskId, Hello, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL};
 use bindproxy_core::cluster::node::{Node, NodeSettings};
 use bindproxy_core::search_cache::update::SearchUpdate;
 use bindproxy_core::store::{BindCache, Release, StoreEffect};
@@ -40,6 +40,7 @@ use self::link::Link;
 use crate::clock::Clock;
 use crate::cluster::clock::ClusterClock;
 use crate::cluster::handle::{ClusterHandle, GatherReply, Input};
+use crate::cluster::roster::Peer;
 use crate::cluster::waiter::Waiter;
 use crate::metrics::{ClusterMetrics, Metrics};
 use crate::tls::PeerTls;
@@ -66,7 +67,9 @@ pub trait Host: Send {
     /// Passes another member's update on to the search cache.
     fn searches(&self, update: &SearchUpdate);
 
-    /// Answers a member's query on behalf of its admin API.
+    fn members_changed(&self, peers: &[Peer]);
+
+    /// Answers a member's query about statistics, or on behalf of its admin API.
     fn answer(&self, query: &[u8]) -> Vec<u8>;
 }
 
@@ -254,6 +257,7 @@ impl Mesh {
                 self.handle(event);
             }
             Input::Gather { query, replies } => self.gather(query, replies),
+            Input::Query { to, body, replies } => self.query(to, body, replies),
             Input::Stop => return false,
         }
         true
@@ -276,6 +280,17 @@ impl Mesh {
         let number = self.next_gather.replace(self.next_gather.get() + 1);
         self.gathers.borrow_mut().insert(number, replies);
         self.handle(NodeEvent::Gather { number, query });
+    }
+
+    fn query(&self, to: NodeId, body: Vec<u8>, replies: mpsc::UnboundedSender<GatherReply>) {
+        let dialled = self.node.borrow().members().find(|member| member.node == to).and_then(|member| member.dialled);
+        let Some(link) = dialled else { return };
+        if self.links.borrow().get(&link).is_none_or(|link| link.is_busy()) {
+            return;
+        }
+        let number = self.next_gather.replace(self.next_gather.get() + 1);
+        self.gathers.borrow_mut().insert(number, replies);
+        self.send(&[link], &Message::Query { number, body }, false);
     }
 
     pub(super) fn check_deadlines(&self) {

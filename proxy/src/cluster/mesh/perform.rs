@@ -12,8 +12,8 @@ use bindproxy_core::time::Tick;
 use super::outbox::{Frame, Pushed};
 use super::{Mesh, link};
 use crate::cluster::handle::GatherReply;
-use crate::cluster::report;
 use crate::cluster::waiter::ReleaseSender;
+use crate::cluster::{report, roster};
 use crate::metrics::cluster::{ClusterRejection, MessageDirection, PeerState, SyncResult};
 
 impl Mesh {
@@ -62,7 +62,7 @@ impl Mesh {
         }
     }
 
-    fn send(&self, links: &[LinkId], message: &Message, repairable: bool) {
+    pub(super) fn send(&self, links: &[LinkId], message: &Message, repairable: bool) {
         let mut bytes = Vec::new();
         if let Err(error) = wire::encode(message, &mut bytes) {
             tracing::error!(%error, kind = ?link::kind(message), "cannot encode a message; please report this bug");
@@ -123,6 +123,9 @@ impl Mesh {
 
     /// Publishes the state of the members in the metrics and the admin API.
     fn show_members(&self) {
+        let peers = roster::of(&self.node.borrow());
+        self.process.host.members_changed(&peers);
+        self.handle.set_peers(peers);
         self.handle.set_report(report::of(&self.node.borrow()));
         let mut counts = BTreeMap::from([(State::Alive, 0), (State::Suspect, 0), (State::Left, 0)]);
         for member in self.node.borrow().members() {

@@ -1,19 +1,25 @@
 //! What is counted for the reports: the devices that send wrong passwords, failed binds by day, and lockouts.
 
+mod inheritance;
+mod lockouts;
+
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use bindproxy_core::account::{Lockout, LockoutPolicy};
-use bindproxy_core::stats::days::{Day, Days};
+use bindproxy_core::account::Lockout;
+use bindproxy_core::stats::continuity::Continuity;
+use bindproxy_core::stats::days::{Counts, Day, Days};
 use bindproxy_core::stats::events::{Event, EventLog, RecordedEvent};
+use bindproxy_core::stats::joint::JointLockouts;
 use bindproxy_core::stats::lockouts::Lockouts;
 use bindproxy_core::stats::{Attempted, Device, Failed, Offender, Offenders, Ranking};
 use bindproxy_core::store::NameKey;
-use bindproxy_core::store::record::RecordKey;
-use bindproxy_core::time::{ProcessTick, Tick};
+use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
+pub use self::inheritance::{Extent, Parcel, SavedCounts};
 use super::Gate;
 use crate::clock::Clock;
 
@@ -27,34 +33,52 @@ pub const MAX_EVENTS: usize = 16_384;
 pub(super) struct FailureStats {
     /// One for each worker, so that they do not wait for each other.
     days: Vec<Mutex<Days>>,
+    inherited_days: Mutex<Days>,
     devices: [Mutex<Offenders>; DEVICE_TABLES],
+    /// By this process's binds alone.
     lockouts: Lockouts,
+    joint_lockouts: JointLockouts,
     /// How the directory locks accounts. `None` while that is not known.
     policy: ArcSwapOption<Lockout>,
     events: Mutex<EventLog>,
-    /// Tick 0 of this process's clock, in seconds since 1970.
+    continuity: Mutex<Continuity>,
+    /// The start of the counts that came from the state file, which has no devices. In seconds since 1970.
+    restored_since: Mutex<Option<u64>>,
+    /// Another member has the statistics now. They stay here only for the last audit events.
+    is_handed_over: AtomicBool,
+    /// Tick 0 of this process's clock, in milliseconds since 1970.
     epoch: u64,
-    /// The start of the counts, in seconds since 1970.
-    began: u64,
 }
 
 impl FailureStats {
     pub(super) fn new(workers: usize, clock: Clock) -> Self {
-        let began = clock.since_1970().as_secs();
+        let epoch = (clock.since_1970().as_millis() as u64).saturating_sub(clock.now().0);
         Self {
             days: (0..workers).map(|_| Mutex::default()).collect(),
             devices: std::array::from_fn(|_| Mutex::new(Offenders::new(PAIRS_PER_TABLE))),
             lockouts: Lockouts::default(),
             policy: ArcSwapOption::empty(),
             events: Mutex::new(EventLog::new(MAX_EVENTS)),
-            epoch: began.saturating_sub(clock.now().0 / 1000),
-            began,
+            inherited_days: Mutex::default(),
+            joint_lockouts: JointLockouts::default(),
+            continuity: Mutex::new(Continuity::new(epoch)),
+            restored_since: Mutex::default(),
+            is_handed_over: AtomicBool::new(false),
+            epoch,
         }
     }
 
     /// Converts a tick of the process's clock to seconds since 1970.
     fn unix(&self, now: ProcessTick) -> u64 {
-        self.epoch + now.0 / 1000
+        (self.epoch + now.0) / 1000
+    }
+
+    fn is_handed_over(&self) -> bool {
+        self.is_handed_over.load(Ordering::Relaxed)
+    }
+
+    fn shown_devices(&self) -> &[Mutex<Offenders>] {
+        if self.is_handed_over() { &[] } else { &self.devices }
     }
 }
 
@@ -64,52 +88,18 @@ impl Gate {
         if let Some(days) = self.failure_stats.days.get(worker) {
             days.lock().record(Day::of_unix(self.failure_stats.unix(now)), failed);
         }
-        self.failure_stats.devices[table_of(device.key.short())].lock().record(device, failed, self.time.of(now));
-        let Some(usual) = self.lockout().and_then(Lockout::policy) else { return };
-        let Some(max_failures) = self.accounts.threshold(&device.key, usual.max_failures) else { return };
-        let policy = LockoutPolicy { max_failures, ..usual };
-        let (name, at) = (device.key, self.time.of(now));
-        let known =
-            |since| self.would_have_counted(&name, since).then(|| self.cache.attempts_within(&name, policy.window, at));
-        if self.failure_stats.lockouts.failed(&name, failed, &policy, known, at) {
-            self.metrics.lockout_prevented();
-            // The report counts one lockout for all names of an account.
-            self.note(Event::LockoutPrevented, self.accounts.id(&name).map_or(name, |account| NameKey(account.0)));
-        }
-    }
-
-    /// Returns false if the name's failures since this time may not have added up at the directory.
-    fn would_have_counted(&self, name: &NameKey, since: Tick) -> bool {
-        let Some(account) = self.accounts.id(name) else { return self.cache.shards().has_logged_in(name) };
-        let record = self.cache.record(RecordKey::Account(account));
-        // Active Directory does not count a recent former password, however often a phone sends it.
-        let is_spared = record.failures().next_back().is_some_and(|(_, failed)| failed.spent == 0);
-        // A login under another name or at another member has reset the counter.
-        !is_spared && record.last_success() <= Some(since.next())
-    }
-
-    /// Counts a lockout that the directory made because of a bind in shadow mode.
-    pub fn record_lockout(&self, name: NameKey) {
-        let Some(policy) = self.lockout().and_then(Lockout::policy) else { return };
-        let now = self.time.now();
-        let known = self.cache.attempts_within(&name, policy.window, now);
-        let event = match self.failure_stats.lockouts.locked(&name, &policy, known, now) {
-            Some(true) => Event::LockoutPreventable,
-            Some(false) => Event::LockoutInevitable,
-            None => return,
-        };
-        self.note(event, name);
-    }
-
-    /// Notes that a password of this name was right.
-    pub(super) fn record_success(&self, name: &NameKey) {
-        if self.failure_stats.policy.load().is_some() {
-            self.failure_stats.lockouts.succeeded(name, self.time.now());
-        }
+        let now = self.time.of(now);
+        self.failure_stats.devices[table_of(device.key.short())].lock().record(device, failed, now);
+        self.count_towards_lockout(&device.key, failed, now);
     }
 
     pub(super) fn note(&self, event: Event, name: NameKey) {
-        let recorded = RecordedEvent { event, name, at: self.failure_stats.unix(self.clock.now()) };
+        self.note_past(event, name, Duration::ZERO);
+    }
+
+    fn note_past(&self, event: Event, name: NameKey, age: Duration) {
+        let at = self.unix_milliseconds().saturating_sub(age.as_millis() as u64) / 1000;
+        let recorded = RecordedEvent { event, name, at };
         self.failure_stats.events.lock().record(recorded, self.lockout().and_then(Lockout::policy).as_ref());
     }
 
@@ -127,7 +117,7 @@ impl Gate {
     /// bind waits for a search.
     pub fn devices(&self, is_wanted: impl Fn(&Offender) -> bool, limit: usize) -> Ranking {
         let now = self.time.now();
-        let lists = self.failure_stats.devices.iter().map(|table| {
+        let lists = self.failure_stats.shown_devices().iter().map(|table| {
             let mut listed = table.lock().list(|_| true, now);
             listed.pairs.retain(&is_wanted);
             listed
@@ -138,7 +128,7 @@ impl Gate {
     /// Returns all devices of the names with these short hashes.
     pub fn devices_of(&self, names: &[u32]) -> Ranking {
         let now = self.time.now();
-        let lists = self.failure_stats.devices.iter().enumerate().filter_map(|(at, table)| {
+        let lists = self.failure_stats.shown_devices().iter().enumerate().filter_map(|(at, table)| {
             let names: Vec<u32> = names.iter().copied().filter(|name| table_of(*name) == at).collect();
             (!names.is_empty()).then(|| table.lock().list(|pair| names.contains(&pair.key.short()), now))
         });
@@ -154,9 +144,23 @@ impl Gate {
         due
     }
 
-    /// Returns the counts of each worker by day.
-    pub fn days(&self) -> Vec<Days> {
-        self.failure_stats.days.iter().map(|days| days.lock().clone()).collect()
+    /// Drops the devices that have been silent for a month.
+    pub fn expire_devices(&self) {
+        for table in &self.failure_stats.devices {
+            table.lock().expire(self.time.now());
+        }
+    }
+
+    /// Returns the counts from the day `first` on.
+    pub fn days(&self, first: Day) -> Vec<(Day, Counts)> {
+        if self.failure_stats.is_handed_over() {
+            return Vec::new();
+        }
+        let mut sum = self.failure_stats.inherited_days.lock().clone();
+        for worker in &self.failure_stats.days {
+            worker.lock().since(first).for_each(|(day, counts)| sum.add(day, counts));
+        }
+        sum.since(first).collect()
     }
 
     /// Returns the counts of the events from the day `first` on, and the latest of these events.
@@ -165,16 +169,8 @@ impl Gate {
         (events.counts(first), events.latest(first))
     }
 
-    /// Returns true if so many names have failed since the day `first` that lockouts may have gone unnoticed.
-    pub fn may_have_missed_lockouts(&self, first: Day) -> bool {
-        let now = self.failure_stats.unix(self.clock.now());
-        let ago = self.failure_stats.lockouts.lost_until().map(|until| self.time.now().since(until));
-        ago.is_some_and(|ago| Day::of_unix(now.saturating_sub(ago.as_secs())) >= first)
-    }
-
-    /// Returns the start of the counts, in seconds since 1970.
-    pub fn counted_since(&self) -> u64 {
-        self.failure_stats.began
+    fn unix_milliseconds(&self) -> u64 {
+        self.failure_stats.epoch + self.clock.now().0
     }
 }
 

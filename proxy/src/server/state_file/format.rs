@@ -1,7 +1,7 @@
 //! The contents of the state file. Pure.
 //!
 //! ```text
-//! header | nonce | encrypted: frames of facts, as between members | the host's clock | a sample of the hashes | tag
+//! header | nonce | encrypted: frames of facts, as between members | the host's clock | counts | a sample of the hashes | tag
 //! ```
 
 use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, UnboundKey};
@@ -12,6 +12,8 @@ use bindproxy_core::time::Tick;
 use bindproxy_status::UnreadReason;
 use thiserror::Error;
 use zeroize::Zeroizing;
+
+use crate::gate::SavedCounts;
 
 /// The beginning of the file, in clear. Its version stands for the records and the hashes inside too: they may only be
 /// added to, and any other change needs the next version and a migration.
@@ -25,6 +27,8 @@ const SAMPLE: [u8; 2] = [0xFF, 0];
 /// Kind and flags of the frame with the host's time, and a byte that is 1 in the file of a member. The releases up to 0.2.0
 /// skip it. They wrote files only without a cluster, where the time of the facts is the host's.
 const HOST_CLOCK: [u8; 2] = [0xFE, 0];
+/// Kind and flags of the frame with a single proxy's counts by day, as JSON. The releases up to 0.5.0 skip it.
+const COUNTS: [u8; 2] = [0xFD, 0];
 /// If the host's clock was set back by more than this, nothing tells the age of the file.
 const CLOCK_SET_BACK: std::time::Duration = std::time::Duration::from_secs(60);
 
@@ -74,6 +78,15 @@ pub enum SealError {
 
 /// Returns the contents of a file with these facts.
 pub fn seal(saved: &Saved, key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Result<Vec<u8>, SealError> {
+    seal_with_counts(saved, None, key, nonce)
+}
+
+pub(super) fn seal_with_counts(
+    saved: &Saved,
+    counts: Option<&SavedCounts>,
+    key: &[u8; 32],
+    nonce: [u8; NONCE_LEN],
+) -> Result<Vec<u8>, SealError> {
     let mut plain = Vec::new();
     let mut rest = saved.facts.as_slice();
     // Write one frame even without facts, because it carries the time at which the file was written.
@@ -87,7 +100,8 @@ pub fn seal(saved: &Saved, key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Result<Vec
     }
     let host_clock =
         [&HOST_CLOCK[..], &saved.host_time.0.to_le_bytes(), &[u8::from(saved.by == Role::Member)]].concat();
-    for frame in [host_clock, sample(key)] {
+    let counts = counts.and_then(|counts| serde_json::to_vec(counts).ok()).map(|json| [&COUNTS[..], &json].concat());
+    for frame in [Some(host_clock), counts, Some(sample(key))].into_iter().flatten() {
         plain.extend_from_slice(&u32::try_from(frame.len()).map_err(|_| EncodeError::TooLong)?.to_le_bytes());
         plain.extend_from_slice(&frame);
     }
@@ -96,12 +110,30 @@ pub fn seal(saved: &Saved, key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Result<Vec
 
 /// Reads the contents of a file that was written with one of these keys.
 pub fn open(contents: &[u8], keys: &[&[u8; 32]], host_time: Tick) -> Result<Saved, Unreadable> {
+    open_with_counts(contents, keys, host_time).map(|(saved, _)| saved)
+}
+
+pub(super) fn open_with_counts(
+    contents: &[u8],
+    keys: &[&[u8; 32]],
+    host_time: Tick,
+) -> Result<(Saved, Option<SavedCounts>), Unreadable> {
     let rest = contents.strip_prefix(HEADER).ok_or_else(|| other_header(contents))?;
     let (nonce, sealed) = rest.split_first_chunk::<NONCE_LEN>().ok_or(Unreadable::Truncated)?;
     let Some((key, plain)) = keys.iter().find_map(|key| Some((key, decrypt(sealed, key, *nonce)?))) else {
         return Err(keys.iter().find_map(|key| damage(sealed, key, *nonce)).unwrap_or(Unreadable::OtherKey));
     };
-    facts_in(&plain, key, host_time)
+    Ok((facts_in(&plain, key, host_time)?, counts_in(&plain)))
+}
+
+fn counts_in(mut frames: &[u8]) -> Option<SavedCounts> {
+    loop {
+        let (frame, more) = frames.split_at_checked(wire::frame_length(frames).ok()??)?;
+        if let Some(json) = frame[LENGTH_FIELD_BYTES..].strip_prefix(&COUNTS) {
+            return serde_json::from_slice(json).ok();
+        }
+        frames = more;
+    }
 }
 
 /// Reads the decrypted part of a file.

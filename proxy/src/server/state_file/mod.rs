@@ -1,6 +1,7 @@
 //! Keeps the negative cache across a restart, in a file that is encrypted with the hashing key.
 //!
-//! A single proxy restores the file at once. A member hands it to its node, which restores it when it joins.
+//! A single proxy restores the file at once, and keeps its counts by day in it too. A member hands it to its node,
+//! which restores it when it joins.
 
 mod files;
 pub mod format;
@@ -19,7 +20,7 @@ use thiserror::Error;
 
 use self::format::{SealError, Unreadable};
 use crate::config::{Cache, HashKey};
-use crate::gate::Gate;
+use crate::gate::{Gate, SavedCounts};
 use crate::status::Status;
 use crate::worker::settings::Settings;
 
@@ -65,6 +66,7 @@ struct TakenOver {
     restored: Vec<PathBuf>,
     /// The contents of the files that were read, until they are restored. That of `path` comes first.
     saved: Vec<Saved>,
+    counts: Option<SavedCounts>,
     unread: Vec<UnreadFile>,
 }
 
@@ -80,6 +82,12 @@ impl StateFile {
     ) -> (Arc<Self>, Vec<Restorable>) {
         let file = Arc::new(Self { role, gate, status, taken_over: Mutex::default() });
         file.update(cache);
+        // Only at the start: a reload that goes back to an earlier path would add this run's own counts.
+        let counts = file.taken_over.lock().as_mut().and_then(|taken| taken.counts.take());
+        if let Some(counts) = counts.filter(|_| role == Role::Single) {
+            file.gate.restore_counts(counts);
+            file.write_counts(cache, false);
+        }
         let saved = file.taken_over.lock().as_mut().map(|taken| std::mem::take(&mut taken.saved)).unwrap_or_default();
         let time = file.gate.time();
         if let Some(last_run) = saved.first() {
@@ -96,6 +104,19 @@ impl StateFile {
             self.gate.mark_dirty();
         }
         self.update(cache);
+        if self.role == Role::Single {
+            self.write_counts(cache, true);
+        }
+    }
+
+    /// Writes the file although it lacks no failed bind, so an error harms no account.
+    fn write_counts(&self, cache: &Cache, is_final: bool) {
+        let mut taken_over = self.taken_over.lock();
+        if let (Some(taken), Some(key_file)) = (taken_over.as_mut(), &cache.key_file)
+            && let Err(error) = self.write(taken, key_file, is_final)
+        {
+            tracing::warn!(file = %taken.path.display(), %error, "cannot keep the report's counts in cache.stateFile");
+        }
     }
 
     /// Writes the file whenever something was learned, until the task is aborted.
@@ -141,7 +162,7 @@ impl StateFile {
             }
             taken.saved.drain(..).for_each(|saved| self.restore(saved));
             if self.gate.take_dirty() {
-                self.write(taken, key_file).inspect_err(|_| self.gate.mark_dirty())?;
+                self.write(taken, key_file, false).inspect_err(|_| self.gate.mark_dirty())?;
             }
             Ok(())
         };
@@ -162,15 +183,23 @@ impl StateFile {
     fn take_over(&self, path: &Path, key_file: &Path, previous: Option<&Path>) -> Result<TakenOver, WriteError> {
         let keys = [Some(key_file), previous].into_iter().flatten().map(read_key).collect::<Result<Vec<_>, _>>()?;
         let keys: Vec<_> = keys.iter().map(HashKey::expose).collect();
-        let mut taken =
-            TakenOver { path: path.to_owned(), restored: Vec::new(), saved: Vec::new(), unread: Vec::new() };
+        let mut taken = TakenOver {
+            path: path.to_owned(),
+            restored: Vec::new(),
+            saved: Vec::new(),
+            counts: None,
+            unread: Vec::new(),
+        };
         let earlier = files::set_aside_before(path);
         if previous.is_some() {
             // The file may be sealed with that key, which is about to be removed.
             self.gate.mark_dirty();
         }
         match self.read(path, &keys) {
-            Ok(saved) => taken.saved.push(saved),
+            Ok((saved, counts)) => {
+                taken.saved.push(saved);
+                taken.counts = counts;
+            }
             Err(ReadError::Io(error)) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => {
                 let aside = files::set_aside(path).map_err(WriteError::InTheWay)?;
@@ -181,7 +210,7 @@ impl StateFile {
         }
         for aside in earlier {
             match self.read(&aside, &keys) {
-                Ok(saved) => {
+                Ok((saved, _)) => {
                     taken.saved.push(saved);
                     taken.restored.push(aside);
                     self.gate.mark_dirty();
@@ -196,10 +225,10 @@ impl StateFile {
         self.role == Role::Member && self.gate.cluster().is_none_or(|cluster| cluster.has_joined().is_none())
     }
 
-    fn read(&self, file: &Path, keys: &[&[u8; 32]]) -> Result<Saved, ReadError> {
-        let saved = format::open(&std::fs::read(file)?, keys, self.gate.time().host_time())?;
+    fn read(&self, file: &Path, keys: &[&[u8; 32]]) -> Result<(Saved, Option<SavedCounts>), ReadError> {
+        let (saved, counts) = format::open_with_counts(&std::fs::read(file)?, keys, self.gate.time().host_time())?;
         tracing::info!(file = %file.display(), facts = saved.facts.len(), "cache.stateFile was read");
-        Ok(saved)
+        Ok((saved, counts))
     }
 
     fn restore(&self, saved: Saved) {
@@ -210,10 +239,12 @@ impl StateFile {
         tracing::info!(facts, entries = cache.stats().live, "failed binds restored");
     }
 
-    fn write(&self, taken: &mut TakenOver, key_file: &Path) -> Result<(), WriteError> {
+    fn write(&self, taken: &mut TakenOver, key_file: &Path, is_final: bool) -> Result<(), WriteError> {
         let (key, time) = (read_key(key_file)?, self.gate.time());
         let saved = self.gate.cache().save(self.role, || (time.now(), time.host_time()));
-        files::replace(&taken.path, &format::seal(&saved, key.expose(), rand::rng().random())?)?;
+        let counts = (self.role == Role::Single).then(|| self.gate.save_counts(is_final));
+        let contents = format::seal_with_counts(&saved, counts.as_ref(), key.expose(), rand::rng().random())?;
+        files::replace(&taken.path, &contents)?;
         for aside in taken.restored.drain(..) {
             if let Err(error) = files::retire(&taken.path, &aside) {
                 tracing::warn!(file = %aside.display(), %error, "cannot rename a state file that was restored; remove it");

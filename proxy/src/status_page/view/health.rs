@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bindproxy_help_desk::api::{ClusterReport, Report, SprayReport, StatusReport, UpstreamReport};
-use bindproxy_help_desk::words::LOCKOUTS_MAY_BE_MORE;
 use bindproxy_status::{MemberState, PodStatus, Safety, UpstreamHealth};
 use maud::{Markup, html};
 
@@ -96,9 +95,6 @@ pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: 
                 Some(prevented) => {
                     (headline_count(prevented, ["lockout", "prevented"], report, now))
                     (bars::week(by_day, now, "Lockouts prevented", |day| day.lockouts_prevented.unwrap_or_default()))
-                    @if pod.cluster.as_ref().is_some_and(|cluster| !cluster.members.is_empty()) {
-                        p.soft { (LOCKOUTS_MAY_BE_MORE) }
-                    }
                 }
                 None => {
                     (headline_count(total.refused, ["failed login", "kept from the directory"], report, now))

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use bindproxy_tests::kubernetes::clients::{Outcome, login};
 use bindproxy_tests::kubernetes::components::{self, CONTROL_PLANE};
 use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, cluster, extent};
 
@@ -47,6 +48,12 @@ fn a_healthy_rollout_gives_no_warning_and_passes_the_check() {
         let proxies = namespace.three_connected(Upstream::shared());
         let help_desk = Helpdesk::of(namespace);
         let before = proxies.warnings();
+        let user = Upstream::shared().slapd.add_user("cached-dns", "right");
+        for pod in proxies.addresses() {
+            assert_eq!(login(pod, &user, "stale"), Outcome::Code(49));
+        }
+        let by_day = || help_desk.asks(&["report"]).output.split("Counted since").next().unwrap().to_owned();
+        let report = by_day();
         for _ in 0..3 {
             namespace.must(&["rollout", "restart", "statefulset/corp"]);
             namespace.must(&["rollout", "status", "statefulset/corp", "--timeout=5m"]);
@@ -54,6 +61,7 @@ fn a_healthy_rollout_gives_no_warning_and_passes_the_check() {
             let check = help_desk.asks(&["check"]);
             assert!(check.done, "{}", check.errors);
             proxies.condition("PeersConnected", "True");
+            assert_eq!(by_day(), report);
         }
         assert_eq!(proxies.warnings(), before);
     });

@@ -25,7 +25,7 @@ use super::event::{Direction, LinkId, MetricEvent, NodeEffect, NodeEvent};
 use super::members::{self, Beat, Member, Members};
 use super::message::{
     ACCOUNT_RECORDS, GUESS_LIMIT, Hello, KeyIds, LOGIN_SLOTS, MemberPhase, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL,
-    RESTORING, SEARCH_CACHE,
+    RESTORING, SEARCH_CACHE, STATISTICS,
 };
 use super::owners::Owners;
 use super::waiter::Waiter;
@@ -153,7 +153,7 @@ impl Node {
         Hello {
             oldest: OLDEST_PROTOCOL,
             newest: PROTOCOL,
-            features: SEARCH_CACHE | ACCOUNT_RECORDS | LOGIN_SLOTS | GUESS_LIMIT | restoring,
+            features: SEARCH_CACHE | ACCOUNT_RECORDS | LOGIN_SLOTS | GUESS_LIMIT | STATISTICS | restoring,
             cluster: self.settings.cluster.clone(),
             node: self.settings.node,
             name: self.settings.name.clone(),

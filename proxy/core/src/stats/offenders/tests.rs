@@ -205,3 +205,57 @@ fn long_names_are_cut() {
     record(&mut sketch, 2, 2, 1);
     assert_eq!(top(&sketch, 5).len(), 1);
 }
+
+fn hand_over(leaver: &Offenders, heir: &mut Offenders, now: u64) {
+    top(leaver, usize::MAX).into_iter().for_each(|pair| heir.inherit(pair, Tick(now)));
+}
+
+#[test]
+fn inherited_binds_are_added_and_get_no_second_audit_event() {
+    let mut leaver = Offenders::new(10);
+    let mut heir = Offenders::new(10);
+    (1..=5).for_each(|now| record(&mut leaver, 1, 1, now));
+    record(&mut leaver, 2, 1, 6);
+    (3..=4).for_each(|now| record(&mut heir, 1, 1, now));
+    hand_over(&leaver, &mut heir, 7);
+    let counts: Vec<_> = top(&heir, 9).iter().map(|it| (it.failures, it.first_seen.0, it.last_seen.0)).collect();
+    assert_eq!(counts, [(7, 1, 5), (1, 6, 6)]);
+
+    let due = |table: &mut Offenders| -> Vec<u64> {
+        table.take_unreported(Duration::from_secs(300), 9, Tick(DAY)).iter().map(|due| due.count).collect()
+    };
+    assert_eq!(due(&mut heir), [2]);
+    record(&mut heir, 2, 1, 8);
+    assert_eq!(due(&mut heir), [1]);
+}
+
+#[test]
+fn a_mended_phone_is_not_added_to_a_later_typing_error_whoever_inherits() {
+    let table = |password, tries, at| {
+        let mut table = Offenders::new(10);
+        let failed = Failed::Here(PasswordCounter::one(&Digest([password; 16])));
+        (0..tries).for_each(|_| send(&mut table, key(1), b"alice", source(1), failed, at));
+        table
+    };
+    for (leaver, mut heir) in [(table(1, 90, 5), table(2, 1, 9 * DAY)), (table(2, 1, 9 * DAY), table(1, 90, 5))] {
+        hand_over(&leaver, &mut heir, 9 * DAY);
+        let pair = top(&heir, 1).remove(0);
+        assert_eq!((pair.failures, pair.forgotten_until), (1, Some(Tick(5))));
+    }
+}
+
+#[test]
+fn a_silent_device_displaces_no_active_one_and_expires() {
+    let mut leaver = Offenders::new(10);
+    (1..=2).for_each(|name| record(&mut leaver, name, 1, 5));
+    let mut heir = Offenders::new(2);
+    record(&mut heir, 3, 1, 9 * DAY);
+    hand_over(&leaver, &mut heir, 9 * DAY);
+    assert_eq!(ranked([&heir], 9).forgotten_until, Some(Tick(5)));
+
+    heir.expire(Tick(31 * DAY));
+    assert_eq!(top(&heir, 9).len(), 2);
+    heir.expire(Tick(32 * DAY));
+    record(&mut heir, 3, 1, 32 * DAY);
+    assert_eq!(top(&heir, 9).iter().map(|pair| (pair.key, pair.failures)).collect::<Vec<_>>(), [(key(3), 2)]);
+}

@@ -1,0 +1,87 @@
+//! This member's binds of one round. Workers write them here, on the path of every bind.
+
+use hashbrown::HashTable;
+use parking_lot::Mutex;
+
+use super::{Account, Failure};
+use crate::stats::failed::Failed;
+use crate::store::NameKey;
+use crate::time::Tick;
+
+const SHARDS: usize = 16;
+/// All shards together take about 16,000 failures and 500,000 logins a second.
+const FAILURES_PER_SHARD: usize = 256;
+/// A flood of invented names leaves the rest to real ones.
+const FAILURES_OF_UNKNOWN_NAMES: usize = FAILURES_PER_SHARD / 4;
+const LOGINS_PER_SHARD: usize = 8_192;
+
+#[derive(Default)]
+pub(super) struct Journal([Mutex<Shard>; SHARDS]);
+
+#[derive(Default)]
+struct Shard {
+    logins: Vec<(Tick, NameKey)>,
+    failures: Vec<(Tick, NameKey, Failure)>,
+    /// How many more failures of each name are wanted in this round.
+    wanted: HashTable<(NameKey, u32)>,
+    has_dropped: bool,
+}
+
+impl Journal {
+    /// `account` returns `None` if the name's failures do not count.
+    #[inline]
+    pub(super) fn failed(&self, name: &NameKey, failed: Failed, account: impl FnOnce() -> Option<Account>, now: Tick) {
+        let shard = self.shard(name);
+        let has_enough = shard.lock().wanted.find(name.table_hash(), |wanted| *wanted == (*name, 0)).is_some();
+        if !has_enough {
+            let failure = account().map(|account| Failure { failed, account });
+            shard.lock().add(name, failure, now);
+        }
+    }
+
+    #[inline]
+    pub(super) fn logged_in(&self, name: &NameKey, now: Tick) {
+        let mut shard = self.shard(name).lock();
+        if shard.logins.len() < LOGINS_PER_SHARD && shard.logins.last() != Some(&(now, *name)) {
+            shard.logins.push((now, *name));
+        }
+    }
+
+    /// Ends the round. Returns its failures, and whether some have found no room.
+    pub(super) fn take(&self, logins: &mut Vec<(Tick, NameKey)>) -> (Vec<(Tick, NameKey, Failure)>, bool) {
+        let mut failures = Vec::new();
+        let mut has_dropped = false;
+        for shard in &self.0 {
+            let mut shard = shard.lock();
+            logins.append(&mut shard.logins);
+            failures.append(&mut shard.failures);
+            shard.wanted.clear();
+            has_dropped |= std::mem::take(&mut shard.has_dropped);
+        }
+        (failures, has_dropped)
+    }
+
+    #[inline]
+    fn shard(&self, name: &NameKey) -> &Mutex<Shard> {
+        &self.0[name.short() as usize % SHARDS]
+    }
+}
+
+impl Shard {
+    fn add(&mut self, name: &NameKey, failure: Option<Failure>, now: Tick) {
+        if let Some((_, wanted)) = self.wanted.find_mut(name.table_hash(), |(known, _)| known == name) {
+            *wanted = wanted.saturating_sub(1);
+        } else if self.wanted.len() < FAILURES_PER_SHARD {
+            // Twice the threshold proves a lockout. A device that hammers would otherwise take the room of all others.
+            let wanted = failure.map_or(0, |failure| failure.account.max_failures.saturating_mul(2));
+            self.wanted.insert_unique(name.table_hash(), (*name, wanted), |(name, _)| name.table_hash());
+        }
+        let Some(failure) = failure else { return };
+        let room = if failure.account.is_known { FAILURES_PER_SHARD } else { FAILURES_OF_UNKNOWN_NAMES };
+        if self.failures.len() < room {
+            self.failures.push((now, *name, failure));
+        } else {
+            self.has_dropped = true;
+        }
+    }
+}

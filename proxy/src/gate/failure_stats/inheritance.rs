@@ -1,0 +1,199 @@
+//! Lets the statistics outlive the process: at another member, or in the state file of a single proxy.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+
+use bindproxy_core::account::Lockout;
+use bindproxy_core::cluster::message::NodeId;
+use bindproxy_core::stats::Offender;
+use bindproxy_core::stats::continuity::Ages;
+use bindproxy_core::stats::days::{Counts, Day, MAX_DAYS};
+use bindproxy_core::stats::events::{Event, EventLog, RecordedEvent};
+use bindproxy_core::stats::offenders::Losses;
+use bindproxy_core::time::Tick;
+use serde::{Deserialize, Serialize};
+
+use super::{MAX_EVENTS, table_of};
+use crate::gate::Gate;
+use crate::metrics::{BindDecision, BindResult};
+
+/// These fit into one message, also with the longest names.
+const DEVICES_PER_PARCEL: usize = 200;
+const EVENTS_PER_PARCEL: usize = 4_096;
+/// A trial of five minutes, a week ago, must not pass for a week in shadow mode. So a longer pause is a gap.
+const MAX_PAUSE_SECONDS: u64 = 3_600;
+
+/// A part of the statistics of a member that leaves.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Parcel {
+    Counts(DailyCounts, Ages),
+    Events(Vec<RecordedEvent>),
+    Devices(Vec<Offender>),
+    /// For each table of devices.
+    Losses(Vec<Losses>),
+}
+
+/// The statistics that have no names.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct DailyCounts {
+    days: Vec<(Day, Counts)>,
+    events: Vec<(Day, Event, u64)>,
+    missed_lockouts_until: Option<Tick>,
+}
+
+/// What a single proxy keeps in its state file. Times are seconds since 1970.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct SavedCounts {
+    counts: DailyCounts,
+    since: u64,
+    /// `None` while the proxy runs, so that a crash shows as a gap.
+    stopped_at: Option<u64>,
+}
+
+/// How far back the statistics reach by this member's knowledge, in milliseconds before now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Extent {
+    /// The start of this process, or of the earliest from which it has inherited.
+    pub began: u64,
+    /// The end of the latest gap in the statistics of any member.
+    pub gap: Option<u64>,
+    /// The members that this one knows to have a part.
+    pub members: usize,
+}
+
+impl Extent {
+    /// Returns for how long the members' answers are whole together. `None` if one is missing, or of a release that
+    /// inherits nothing: then only the time counts for which each has run.
+    pub fn of_all(extents: &[Option<Self>]) -> Option<u64> {
+        let mut began = 0;
+        let mut latest_gap = u64::MAX;
+        for extent in extents {
+            let extent = extent.filter(|extent| extent.members <= extents.len())?;
+            began = began.max(extent.began);
+            latest_gap = latest_gap.min(extent.gap.unwrap_or(u64::MAX));
+        }
+        Some(began.min(latest_gap))
+    }
+
+    pub fn note_gap(&mut self, age: u64) {
+        self.gap = Some(self.gap.unwrap_or(u64::MAX).min(age));
+    }
+}
+
+impl Gate {
+    pub fn extent(&self) -> Extent {
+        let now = self.unix_milliseconds();
+        let continuity = self.failure_stats.continuity.lock();
+        Extent {
+            began: now.saturating_sub(continuity.began()),
+            gap: continuity.lost_at().map(|at| now.saturating_sub(at)),
+            members: continuity.members(),
+        }
+    }
+
+    /// Returns the time since which this process has all its counts, and knows of no gap, in seconds since 1970.
+    pub fn counted_since(&self) -> u64 {
+        let stats = &self.failure_stats;
+        let lost_at = stats.continuity.lock().lost_at().unwrap_or(0);
+        stats.restored_since.lock().unwrap_or(stats.epoch.max(lost_at) / 1000)
+    }
+
+    pub fn note_members(&self, present: BTreeMap<NodeId, String>) {
+        self.failure_stats.continuity.lock().note_members(present, self.unix_milliseconds());
+    }
+
+    pub fn note_handed_over(&self, run: NodeId) {
+        self.failure_stats.continuity.lock().note_handed_over(run);
+    }
+
+    /// Returns all statistics, the most important first. This member no longer shows them, or they would count twice.
+    pub fn take_parcels(&self) -> Vec<Parcel> {
+        let stats = &self.failure_stats;
+        let now = self.time.now();
+        let events = std::mem::replace(&mut *stats.events.lock(), EventLog::new(MAX_EVENTS));
+        let ages = stats.continuity.lock().ages(self.unix_milliseconds());
+        let mut parcels = vec![Parcel::Counts(self.daily_counts(events.unlisted()), ages)];
+        stats.continuity.lock().note_loss(self.unix_milliseconds());
+        stats.is_handed_over.store(true, Ordering::Relaxed);
+        for listed in events.latest(self.first_kept_day()).chunks(EVENTS_PER_PARCEL) {
+            parcels.push(Parcel::Events(listed.to_vec()));
+        }
+        let mut devices = Vec::new();
+        let mut losses = Vec::new();
+        for table in &stats.devices {
+            let listed = table.lock().list(|_| true, now);
+            devices.extend(listed.pairs);
+            let until = if self.has_nameless_failures() { Some(now) } else { listed.forgotten_until };
+            losses.push(Losses { until, most_failures: listed.unlisted });
+        }
+        parcels.extend(devices.chunks(DEVICES_PER_PARCEL).map(|devices| Parcel::Devices(devices.to_vec())));
+        parcels.push(Parcel::Losses(losses));
+        parcels
+    }
+
+    /// Returns true if a SASL login has failed. No table of devices has it, because its name is not seen.
+    pub fn has_nameless_failures(&self) -> bool {
+        self.metrics.bind_count(BindDecision::Sasl, BindResult::InvalidCredentials) > 0
+    }
+
+    pub fn inherit(&self, parcel: Parcel) {
+        let stats = &self.failure_stats;
+        let now = self.time.now();
+        match parcel {
+            Parcel::Counts(counts, ages) => {
+                self.add_counts(counts);
+                stats.continuity.lock().inherit(ages, self.unix_milliseconds());
+            }
+            Parcel::Events(events) => {
+                stats.events.lock().add_listed(events, self.lockout().and_then(Lockout::policy).as_ref());
+            }
+            Parcel::Devices(devices) => {
+                for device in devices {
+                    stats.devices[table_of(device.key.short())].lock().inherit(device, now);
+                }
+            }
+            Parcel::Losses(losses) => {
+                for (table, losses) in stats.devices.iter().zip(losses) {
+                    table.lock().inherit_losses(losses, now);
+                }
+            }
+        }
+    }
+
+    /// `is_final` says that the proxy has answered its last bind.
+    pub fn save_counts(&self, is_final: bool) -> SavedCounts {
+        let events = self.failure_stats.events.lock().counts(self.first_kept_day());
+        let stopped_at = is_final.then(|| self.clock.since_1970().as_secs());
+        SavedCounts { counts: self.daily_counts(events), since: self.counted_since(), stopped_at }
+    }
+
+    pub fn restore_counts(&self, SavedCounts { counts, since, stopped_at }: SavedCounts) {
+        self.add_counts(counts);
+        let now = self.clock.since_1970().as_secs();
+        if stopped_at.is_some_and(|stopped| now.saturating_sub(stopped) <= MAX_PAUSE_SECONDS) {
+            *self.failure_stats.restored_since.lock() = Some(since);
+        }
+    }
+
+    fn first_kept_day(&self) -> Day {
+        Day::of_unix(self.failure_stats.unix(self.clock.now())).first_of(MAX_DAYS as u32)
+    }
+
+    fn daily_counts(&self, events: Vec<(Day, Event, u64)>) -> DailyCounts {
+        let days = self.days(self.first_kept_day());
+        DailyCounts { days, events, missed_lockouts_until: self.missed_lockouts_until() }
+    }
+
+    fn add_counts(&self, DailyCounts { days, events, missed_lockouts_until }: DailyCounts) {
+        for (day, counts) in days {
+            self.failure_stats.inherited_days.lock().add(day, counts);
+        }
+        self.failure_stats.events.lock().add_unlisted(&events);
+        if let Some(until) = missed_lockouts_until {
+            self.joint_lockouts().note_dropped(until);
+        }
+    }
+}

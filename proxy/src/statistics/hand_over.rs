@@ -1,0 +1,93 @@
+//! Gives the statistics of a member that leaves to one that stays.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_core::cluster::message::NodeId;
+use futures_util::future::{join_all, select_ok};
+
+use super::Statistics;
+use super::message::{Reply, Request};
+use crate::cluster::roster::Peer;
+
+const POLL: Duration = Duration::from_millis(50);
+
+impl Statistics {
+    /// Takes at most `limit`. What has not arrived by then is lost, and the other members show the gap.
+    pub(crate) async fn hand_over(self: &Arc<Self>, limit: Duration) {
+        let Some(cluster) = self.gate.cluster() else { return };
+        if self.joined_peers().is_empty() {
+            return;
+        }
+        let own = cluster.own_run();
+        let mut is_complete = false;
+        let steps = async {
+            if tokio::time::timeout(limit / 2, self.count_last_binds(own)).await.is_err() {
+                self.gate.joint_lockouts().note_dropped(self.gate.time().now());
+            }
+            is_complete = self.send_parcels().await;
+            if is_complete {
+                let news = Request::HandedOver(own);
+                join_all(self.peers().iter().map(|peer| self.ask(peer, &news))).await;
+            }
+        };
+        let _ = tokio::time::timeout(limit, steps).await;
+        if is_complete {
+            tracing::info!("another member has taken over the counts and devices");
+        } else {
+            tracing::info!(
+                "no member has taken over all counts and devices; the reports say since when they are whole"
+            );
+        }
+    }
+
+    async fn count_last_binds(self: &Arc<Self>, own: NodeId) {
+        self.end_round(own);
+        while !self.gate.joint_lockouts().has_settled(own) {
+            tokio::time::sleep(POLL).await;
+            self.end_round(own);
+        }
+    }
+
+    /// Returns true if every parcel was taken.
+    async fn send_parcels(&self) -> bool {
+        self.state.lock().is_leaving = true;
+        let Some(mut heir) = self.find_heir().await else { return false };
+        let mut requests = self.take_reported_locks();
+        requests.extend(self.gate.take_parcels().into_iter().map(Request::Parcel));
+        let mut is_complete = true;
+        let mut next = 0;
+        while let Some(request) = requests.get(next) {
+            match self.ask(&heir, request).await {
+                Some(Reply::Yes) => {
+                    next += 1;
+                    continue;
+                }
+                // The heir leaves too, and passes on what it has taken so far.
+                Some(_) => {}
+                // A member that hangs may still take the parcel when it wakes up. Sent to another, it would count twice.
+                None => {
+                    next += 1;
+                    is_complete = false;
+                }
+            }
+            let Some(other) = self.find_heir().await else { return false };
+            heir = other;
+        }
+        is_complete
+    }
+
+    /// Returns the member that agrees first, which is never one that hangs.
+    async fn find_heir(&self) -> Option<Peer> {
+        let peers = self.joined_peers();
+        if peers.is_empty() {
+            return None;
+        }
+        let (heir, _) = select_ok(peers.into_iter().map(|peer| Box::pin(self.if_it_stays(peer)))).await.ok()?;
+        Some(heir)
+    }
+
+    async fn if_it_stays(&self, peer: Peer) -> Result<Peer, ()> {
+        if self.ask(&peer, &Request::Stays).await == Some(Reply::Yes) { Ok(peer) } else { Err(()) }
+    }
+}

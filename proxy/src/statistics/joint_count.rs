@@ -1,0 +1,70 @@
+//! Exchanges the binds from which the members count prevented lockouts together.
+
+use std::sync::Arc;
+
+use bindproxy_core::cluster::message::{MemberPhase, NodeId};
+use bindproxy_core::stats::joint::{NOTICES_PER_MESSAGE, Notice, ROUND};
+
+use super::Statistics;
+use super::message::{Reply, Request};
+use crate::cluster::roster::Peer;
+
+impl Statistics {
+    pub(crate) async fn count_jointly(self: Arc<Self>) {
+        let Some(cluster) = self.gate.cluster() else { return };
+        cluster.joined().await;
+        for peer in self.joined_peers() {
+            if self.copy_table(&peer).await.is_some() {
+                break;
+            }
+        }
+        loop {
+            tokio::time::sleep(ROUND).await;
+            self.end_round(cluster.own_run());
+        }
+    }
+
+    pub(super) fn end_round(self: &Arc<Self>, own: NodeId) {
+        let notices = self.gate.joint_lockouts().collect(own, self.gate.time().now());
+        if !notices.is_empty() {
+            let notices: Arc<[Notice]> = notices.into();
+            for peer in self.peers() {
+                tokio::spawn(self.clone().tell(peer, notices.clone()));
+            }
+        }
+        self.gate.settle_joint_lockouts(own);
+    }
+
+    async fn tell(self: Arc<Self>, peer: Peer, notices: Arc<[Notice]>) {
+        for part in notices.chunks(NOTICES_PER_MESSAGE) {
+            if self.ask(&peer, &Request::Binds(part.to_vec())).await.is_none() {
+                // A member that has ended meanwhile misses nothing.
+                if self.peers().iter().any(|now| now.run == peer.run && now.phase == MemberPhase::Joined) {
+                    self.gate.joint_lockouts().note_dropped(self.gate.time().now());
+                }
+                return;
+            }
+        }
+    }
+
+    /// The unsettled binds come first, so that none slips into the other member's table between the two.
+    async fn copy_table(&self, peer: &Peer) -> Option<()> {
+        let joint = self.gate.joint_lockouts();
+        let mut after = None;
+        loop {
+            let Reply::Unsettled(notices) = self.ask(peer, &Request::Unsettled { after }).await? else { return None };
+            after = notices.get(NOTICES_PER_MESSAGE - 1).map(|last| last.order);
+            joint.receive(notices);
+            if after.is_none() {
+                break;
+            }
+        }
+        let mut next = Some(0);
+        while let Some(first) = next {
+            let Reply::Snapshot(snapshot) = self.ask(peer, &Request::Snapshot { first }).await? else { return None };
+            next = snapshot.page.next().filter(|next| *next > first);
+            joint.restore(snapshot);
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,81 @@
+//! What members tell each other for the reports and the audit events. No decision about a bind depends on it.
+
+mod hand_over;
+mod joint_count;
+mod lock_watch;
+mod message;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_core::cluster::message::MemberPhase;
+use parking_lot::Mutex;
+
+use self::lock_watch::ReportedLocks;
+use self::message::{Reply, Request};
+use crate::cluster::roster::Peer;
+use crate::gate::Gate;
+
+/// A member that takes longer to answer is taken to hang.
+const REPLY_LIMIT: Duration = Duration::from_secs(2);
+
+pub(crate) struct Statistics {
+    gate: Arc<Gate>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// From then on, what this member inherited would be lost with it.
+    is_leaving: bool,
+    /// `Some` at the one member that searches for locked accounts.
+    reported_locks: Option<ReportedLocks>,
+}
+
+impl Statistics {
+    pub(crate) fn new(gate: Arc<Gate>) -> Arc<Self> {
+        Arc::new(Self { gate, state: Mutex::default() })
+    }
+
+    pub(crate) fn note_members(&self, peers: &[Peer]) {
+        let counting = peers.iter().filter(|peer| peer.phase == MemberPhase::Joined);
+        self.gate.note_members(counting.map(|peer| (peer.run, peer.name.clone())).collect());
+    }
+
+    /// Returns `None` if the query is not about statistics.
+    pub(crate) fn answer(&self, query: &[u8]) -> Option<Vec<u8>> {
+        Some(message::encoded(&self.reply_to(message::decoded(query)?)))
+    }
+
+    fn reply_to(&self, request: Request) -> Reply {
+        let joint = self.gate.joint_lockouts();
+        let mut state = self.state.lock();
+        match request {
+            Request::Unsettled { after } => return Reply::Unsettled(joint.unsettled(after)),
+            Request::Snapshot { first } => return Reply::Snapshot(joint.snapshot(first)),
+            Request::WatchesLocks if state.reported_locks.is_none() => return Reply::No,
+            Request::Stays | Request::Parcel(_) | Request::Locks(_) if state.is_leaving => return Reply::No,
+            Request::Stays | Request::WatchesLocks => {}
+            Request::Binds(notices) => joint.receive(notices),
+            Request::Parcel(parcel) => self.gate.inherit(parcel),
+            Request::Locks(locks) => state.reported_locks.get_or_insert_default().inherit(locks),
+            Request::HandedOver(run) => self.gate.note_handed_over(run),
+        }
+        Reply::Yes
+    }
+
+    /// Returns the members with which statistics can be exchanged.
+    fn peers(&self) -> Vec<Peer> {
+        let Some(cluster) = self.gate.cluster() else { return Vec::new() };
+        cluster.peers().iter().filter(|peer| peer.shares_statistics).cloned().collect()
+    }
+
+    fn joined_peers(&self) -> Vec<Peer> {
+        self.peers().into_iter().filter(|peer| peer.phase == MemberPhase::Joined).collect()
+    }
+
+    async fn ask(&self, peer: &Peer, request: &Request) -> Option<Reply> {
+        let reply = self.gate.cluster()?.query(peer.run, message::encoded(request), REPLY_LIMIT).await?;
+        message::decoded(&reply)
+    }
+}
