@@ -5,6 +5,7 @@ readonly SAMBA_TLS=/var/lib/samba/private/tls
 
 follow_guide() {
   local reader test
+  use_other_names "${last_page:?}"
   start_site corp.example.com
   start_samba
   add_users
@@ -34,6 +35,10 @@ follow_guide() {
   enforce
   set_up_alerts
   add_second_proxy
+  skip OpenLDAP 'ldapdelete'
+  run bindproxy 'samba-tool user delete'
+  skip OpenLDAP 'olcAccess: {0}to attrs=memberOf'
+  skip OpenLDAP 'viewers:'
   admit_logins
   go_back
 }
@@ -65,7 +70,7 @@ add_help_desk() {
 # Step 5 gives this filter in a sentence, for a domain that has no group for its help desk.
 admit_logins() {
   local filter
-  filter=$(grep -oE '\(\|(\(sAMAccountName=[a-z]+\))+\)' "${page:?}")
+  filter=$(grep -oE '\(\|(\(sAMAccountName=[a-z]+\))+\)' "${first_page:?}")
   quietly on dc1 samba-tool group delete Helpdesk
   expect_viewers bindproxy '' jonas
   on bindproxy sed -i "s/viewers: .*/viewers: '$filter'/" /etc/bindproxy/bindproxy.yaml

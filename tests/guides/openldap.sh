@@ -34,7 +34,9 @@ follow_guide() {
   skip '389 DS' 'dsconf example localpwp'
   enforce
   set_up_alerts
-  add_second_proxy "$ROOT_PASSWORD"
+  add_second_proxy
+  run bindproxy 'ldapdelete' "$ROOT_PASSWORD"
+  skip Samba 'samba-tool user delete'
   admit_group
   go_back
 }

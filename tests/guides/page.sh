@@ -2,12 +2,11 @@
 # Takes the code blocks out of a page, and types their commands into a terminal.
 : "${work:?}"
 
-page=
-# The language, first line number and text of each block.
-languages=() line_numbers=() texts=()
+# The page, language, first line number and text of each block.
+pages=() languages=() line_numbers=() texts=()
 next=0
 # The block that was taken last.
-language='' block_line=0 text=''
+page='' language='' block_line=0 text=''
 skipped=()
 commands_run=0
 # What is typed at the next prompts for a password.
@@ -15,9 +14,9 @@ answers=()
 # The page's configuration hashes are of another version. Equal ones must still be equal.
 declare -A real_hashes
 
+# read_page FILE: adds its blocks to those that were read before.
 read_page() {
-  page=$1
-  local line number=0 place=outside
+  local page=$1 line number=0 place=outside
   while IFS= read -r line; do
     number=$((number + 1))
     if [ "$place" = inside ] && [ "$line" = '```' ]; then
@@ -26,7 +25,7 @@ read_page() {
       texts[-1]+=$line$'\n'
     elif [[ $line =~ ^\`\`\`([a-z]*)$ ]]; then
       place=inside
-      languages+=("${BASH_REMATCH[1]}") line_numbers+=("$number") texts+=('')
+      pages+=("$page") languages+=("${BASH_REMATCH[1]}") line_numbers+=("$number") texts+=('')
     elif [[ $line =~ \`\`\`|~~~|^(\ {4}|$'\t') ]]; then
       fail "$page:$number: a block must start with \`\`\` and its language, at the start of a line"
     fi
@@ -34,10 +33,20 @@ read_page() {
   [ "$place" = outside ] || fail "$page:${line_numbers[-1]}: this block has no end"
 }
 
+# use_other_names FILE: in the blocks of this page, replaces each name as the page's table of names says.
+use_other_names() {
+  local written other index
+  while IFS='`' read -r _ written _ other _; do
+    for index in "${!texts[@]}"; do
+      if [ "${pages[index]}" = "$1" ]; then texts[index]=${texts[index]//"$written"/"$other"}; fi
+    done
+  done < <(sed -n '/^| on this page |/,/^$/p' "$1" | grep -F '`')
+}
+
 # take TEXT: goes on to the next block, which must contain the text.
 take() {
   [ "$next" -lt "${#texts[@]}" ] || fail "$page has no further block, but the runner expects one with: $1"
-  language=${languages[next]} block_line=${line_numbers[next]} text=${texts[next]}
+  page=${pages[next]} language=${languages[next]} block_line=${line_numbers[next]} text=${texts[next]}
   next=$((next + 1))
   [[ $text == *"$1"* ]] || fail "$page:$block_line: the runner does not know this block. It expects one with: $1" "$text"
 }
@@ -173,8 +182,8 @@ apply_diff() {
 }
 
 finish_page() {
-  [ "$next" -eq "${#texts[@]}" ] || fail "$page:${line_numbers[next]}: the runner does not know this block:" "${texts[next]}"
+  [ "$next" -eq "${#texts[@]}" ] || fail "${pages[next]}:${line_numbers[next]}: the runner does not know this block:" "${texts[next]}"
   printf '\nSkipped:\n'
   printf '  %s\n' "${skipped[@]}"
-  printf 'PASSED: %s, with %d commands in %d s\n\n' "$page" "$commands_run" "$SECONDS"
+  printf 'PASSED: %s, with %d commands in %d s\n\n' "${pages[0]}" "$commands_run" "$SECONDS"
 }

@@ -60,7 +60,11 @@ mount -t tmpfs -o mode=0755 guides "$work"
 # shellcheck source=/dev/null
 . "tests/guides/$guide.sh"
 
-read_page "docs/going-live-$guide.md"
+first_page=docs/going-live-$guide.md
+last_page=docs/going-live-last-steps.md
+page=$first_page
+read_page "$first_page"
+read_page "$last_page"
 trap 'exit 130' INT TERM
 trap '[ $? -eq 0 ] || { show_logs; echo "FAILED: $page, in or after the block at line $block_line"; }' EXIT
 follow_guide

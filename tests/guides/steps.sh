@@ -65,7 +65,6 @@ enforce() {
   expect_cost apache 1 'because Apache asks the proxy'
 }
 
-# add_second_proxy [PASSWORD]: the password is that for deleting the test account.
 add_second_proxy() {
   start_firewall bindproxy2
   open_port bindproxy 7946
@@ -104,14 +103,13 @@ add_second_proxy() {
   expect_no_failed_login 'while the first member is stopped'
   restart_each_member
   restart_both_members
-  run bindproxy 'rm /root/test.password' "$@"
 }
 
 # The member has logged the warning that the page calls expected, and no other.
 expect_announced_warning() {
   local announced warnings
-  announced=$(sed -n 's/.*logs the warning .\(.*\).\. That is expected.*/\1/p' "${page:?}")
-  [ -n "$announced" ] || fail "$page calls no warning of the second member expected"
+  announced=$(sed -n 's/.*logs the warning .\(.*\).\. That is expected.*/\1/p' "${last_page:?}")
+  [ -n "$announced" ] || fail "$last_page calls no warning of the second member expected"
   warnings=$(on "$1" grep -E 'WARN|ERROR' /var/log/bindproxy.log || true)
   expect "$1 warns: $announced" 1 "$(grep -cF "$announced" <<<"$warnings")"
   expect "$1 warns of nothing else" '' "$(grep -vF "$announced" <<<"$warnings")"

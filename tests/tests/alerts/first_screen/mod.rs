@@ -1,4 +1,4 @@
-//! The first screen of the dashboard shows true figures, with the scrape configuration of each going-live guide and
+//! The first screen of the dashboard shows true figures, with the scrape configuration of the guide for hosts and
 //! with the operator's. The truth is what the test sent, and what slapd has logged and locked.
 
 mod viewer;
@@ -15,10 +15,7 @@ use bindproxy_tests::stale_device::login;
 
 use self::viewer::{Shown, Viewer};
 
-const GUIDES: [(&str, &str); 2] = [
-    ("docs/going-live-openldap.md", "bindproxy.example.org"),
-    ("docs/going-live-active-directory.md", "bindproxy.corp.example.com"),
-];
+const GUIDE: &str = "docs/going-live-last-steps.md";
 const USERS: [&str; 8] = ["alice", "bob", "carol", "dave", "erin", "frank", "grace", "heidi"];
 const LAPTOP: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 const PHONE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 3);
@@ -83,9 +80,8 @@ fn the_first_screen_shows_what_a_phone_a_guesser_and_a_locked_account_have_cause
     let mut site = Site { slapd, front: proxy.endpoint() };
 
     let Some(operator) = Viewer::on_kubernetes(proxy.admin_address()) else { return };
-    let of_guide = |(guide, host)| Viewer::of_guide(guide, host, proxy.admin_address(), &operator).expect("Prometheus");
-    let [openldap, active_directory] = GUIDES.map(of_guide);
-    let viewers = [openldap, active_directory, operator];
+    let hosts = Viewer::of_guide(GUIDE, "bindproxy.example.org", proxy.admin_address(), &operator).expect("Prometheus");
+    let viewers = [hosts, operator];
     viewers.iter().for_each(Viewer::wait_for_first_scrape);
     let assert_shown = |truth: &BTreeMap<&str, Shown>| viewers.each_ref().map(|viewer| viewer.wait_until_shown(truth));
 
