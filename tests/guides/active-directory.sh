@@ -31,8 +31,9 @@ follow_guide() {
   run bindproxy 'cat >bindproxy.yaml'
   run_in_shadow_mode
 
+  run bindproxy 'mode: Enforce'
   run dc1 'pso apply no-lockout apache'
-  enforce
+  add_soft_lockout
   set_up_alerts
   add_second_proxy
   skip OpenLDAP 'ldapdelete'

@@ -30,9 +30,10 @@ follow_guide() {
   run bindproxy 'lockoutPolicy:'
   run_in_shadow_mode
 
+  run bindproxy 'mode: Enforce'
   run ldap1 'dn: uid=apache' "$ROOT_PASSWORD"
   skip '389 DS' 'dsconf example localpwp'
-  enforce
+  add_soft_lockout
   set_up_alerts
   add_second_proxy
   run bindproxy 'ldapdelete' "$ROOT_PASSWORD"

@@ -57,8 +57,9 @@ run_in_shadow_mode() {
   teach bindproxy join-1 join-2 reboot-1 reboot-2
 }
 
-enforce() {
-  run bindproxy 'mode: Enforce'
+add_soft_lockout() {
+  run bindproxy 'softLockout:'
+  run bindproxy 'check --connect'
   run bindproxy 'bindproxy status'
   run bindproxy 'login old-password'
   run bindproxy 'guess-'
