@@ -144,20 +144,33 @@ fn leads_somewhere(document: &Path, link: &str) -> bool {
     path.exists() && (anchor.is_empty() || prose(&path).lines().any(is_target))
 }
 
+/// The messages, charts, examples and forms of a release name these pages and sections, and cannot be changed any more.
+/// Each released alert also names its page in `runbooks`, which the tests of the alerts and of the releases keep.
 #[test]
 fn the_addresses_of_sections_that_have_moved_still_work() {
     for link in [
-        "failed-binds.md#reading-the-state-of-accounts",
-        "failed-binds.md#the-reading-account",
-        "failed-binds.md#the-lockout-policy",
-        "failed-binds.md#soft-lockout",
-        "failed-binds.md#the-rules",
-        "failed-binds.md#which-password-is-sent",
-        "failed-binds.md#for-how-long-a-password-is-wrong",
-        "failed-binds.md#what-the-soft-lockout-counts",
-        "failed-binds.md#limits-of-the-soft-lockout",
-        "failed-binds.md#spraying",
-        "operations.md#commands",
+        "../deploy/README.md",
+        "account-state.md",
+        "applications/README.md",
+        "differences.md",
+        "directories.md#a-windows-domain-with-several-controllers",
+        "failed-binds.md",
+        "getting-started.md",
+        "going-live-kubernetes.md",
+        "icon.svg",
+        "install.md",
+        "install.md#images",
+        "operations-kubernetes.md",
+        "operations.md#configuration-files",
+        "operations.md#sizing",
+        "quick-start.md",
+        "reference.md",
+        "runbooks",
+        "sidecar.md",
+        "threat-model.md",
+        "troubleshooting.md",
+        "upgrading.md",
+        "upstreams.md#pinning-a-certificate",
     ] {
         assert!(leads_somewhere(&root().join("docs/how-it-works.md"), link), "{link}");
     }
