@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::exported::Exported;
 use crate::expression::Expression;
-use crate::{promtool, rules};
+use crate::{promtool, rules, without_kubernetes};
 
 /// Where the files of this repository are read.
 const SOURCES: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/");
@@ -26,13 +26,45 @@ fn pages() -> BTreeMap<String, String> {
     pages.collect()
 }
 
-/// By alert, the severities that it has.
+/// Returns each alert for hosts with the name of the page to which it links.
+fn pages_for_hosts() -> Vec<(String, String)> {
+    let file = rules::parse(without_kubernetes::ALERTS);
+    let folder = format!("{SOURCES}docs/runbooks/");
+    let mut pages = Vec::new();
+    for group in file["groups"].as_array().expect("groups") {
+        for rule in group["rules"].as_array().expect("rules") {
+            let alert = rule["alert"].as_str().expect("a name");
+            let link = rule["annotations"]["runbook_url"].as_str().unwrap_or_default();
+            let page = link.strip_prefix(folder.as_str()).and_then(|name| name.strip_suffix(".md"));
+            let page = page.unwrap_or_else(|| panic!("{alert} has no runbook_url in {folder}"));
+            pages.push((alert.to_owned(), page.to_owned()));
+        }
+    }
+    pages
+}
+
+/// By alert, the severities that it has. One that only hosts have goes by the name of its page, and has none.
 fn alerts() -> BTreeMap<String, BTreeSet<String>> {
     let mut alerts = BTreeMap::<String, BTreeSet<String>>::new();
     for rule in rules::all() {
         alerts.entry(rule.alert).or_default().insert(rule.severity);
     }
+    for (_, page) in pages_for_hosts() {
+        alerts.entry(page).or_default();
+    }
     alerts
+}
+
+#[test]
+fn each_alert_for_hosts_links_to_a_page_and_is_in_the_index() {
+    let pages = pages();
+    let alerts = pages_for_hosts();
+    assert!(alerts.len() >= 17, "{alerts:?}");
+    for (alert, page) in alerts {
+        assert!(pages.contains_key(&page), "{alert}: there is no {page}");
+        let row = pages["README"].lines().find(|line| line.starts_with(&format!("| [{page}]")));
+        assert!(row.unwrap_or_default().contains(&format!("`{alert}`")), "the index lacks {alert} beside {page}");
+    }
 }
 
 #[test]

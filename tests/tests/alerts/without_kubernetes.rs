@@ -14,7 +14,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::promtool;
 
-const ALERTS: &str = include_str!("../../../deploy/examples/prometheus/alerts.yaml");
+pub(crate) const ALERTS: &str = include_str!("../../../deploy/examples/prometheus/alerts.yaml");
 
 #[test]
 fn only_a_proxy_that_enforces_under_a_known_policy_is_reported_as_not_safe() {
