@@ -14,6 +14,10 @@ RUN mkdir -p /root-fs/etc/ssl/certs \
     && cp /etc/ssl/certs/ca-certificates.crt /root-fs/etc/ssl/certs/ \
     && printf 'nonroot:x:65532:65532:nonroot:/:/nonexistent\n' >/root-fs/etc/passwd \
     && printf 'nonroot:x:65532:\n' >/root-fs/etc/group
+# For the state file and the audit events. A new volume gets the owner of the folder on which it is mounted.
+RUN install -d -m 0755 /proxy-fs/var/lib /proxy-fs/var/log \
+    && install -d -m 0700 /state/bindproxy \
+    && install -d -m 0750 /logs/bindproxy
 WORKDIR /source
 COPY . .
 RUN set -e; for program in bindproxy bindproxy-operator; do \
@@ -28,6 +32,9 @@ RUN mkdir /out && folder=$(deploy/static.sh bindproxy bindproxy-operator) \
 
 FROM scratch AS bindproxy
 COPY --from=build /root-fs /
+COPY --from=build /proxy-fs /
+COPY --from=build --chown=65532:65532 /state /var/lib
+COPY --from=build --chown=65532:65532 /logs /var/log
 COPY --from=build /licenses-bindproxy /
 COPY --from=build /out/bindproxy /bindproxy
 USER 65532:65532

@@ -7,8 +7,9 @@
 #   SOURCE_DATE_EPOCH=0          the time of every file and of the image
 #   COMPRESSION=9        from 1 (quick) to 9 (small)
 #   SECOND_TAG=1.2.3             containerd, and so kind and k3d, load the image under this tag too
+#   USER_FOLDERS="var/lib/x"     folders below ROOT that belong to the user of the process (words without blanks)
 #
-# The process runs as 65532:65532, and root owns all files. Load the archive with `ctr images import`, `podman load`,
+# The process runs as 65532:65532, and root owns the rest. Load the archive with `ctr images import`, `podman load`,
 # `skopeo copy oci-archive:…` or `crane`.
 set -euo pipefail
 
@@ -27,8 +28,9 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/blobs/sha256"
 
+reproducible=(--sort=name --mtime="@$epoch" --numeric-owner --format=ustar)
 pack() {
-  tar --create --directory "$1" --sort=name --mtime="@$epoch" --owner=0 --group=0 --numeric-owner --format=ustar "${@:2}"
+  tar --create --directory "$1" "${reproducible[@]}" --owner=0 --group=0 "${@:2}"
 }
 digest() { sha256sum "$1" | cut -d' ' -f1; }
 # Moves a file to the path for its hash, and prints the hash.
@@ -48,7 +50,12 @@ labels() {
   done
 }
 
-pack "$root" . >"$work/layer.tar"
+# One run of tar gives all files the same owner, so the user's folders are appended.
+read -ra user_folders <<<"${USER_FOLDERS:-}"
+pack "$root" "${user_folders[@]/#/--exclude=./}" . >"$work/layer.tar"
+for folder in "${user_folders[@]}"; do
+  tar --append --file "$work/layer.tar" --directory "$root" "${reproducible[@]}" --owner=65532 --group=65532 "./$folder"
+done
 unpacked=$(digest "$work/layer.tar")
 gzip "-${COMPRESSION:-9}" --no-name "$work/layer.tar"
 layer=$(store "$work/layer.tar.gz")

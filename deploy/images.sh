@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Writes target/images/bindproxy.tar and bindproxy-operator.tar: images that contain only a static binary, its
-# user, the list of public certificate authorities and the licences of all of it.
+# user, the list of public certificate authorities and the licences of all of it. The proxy's also has empty folders for
+# its state file and its audit events.
 #
 #   IMAGE_REGISTRY=localhost   what their names begin with: localhost/bindproxy:dev
 #   IMAGE_TAG=dev              and end with. Beside dev they get the version, which deploy/local-images.yaml selects
@@ -53,10 +54,18 @@ for program in bindproxy bindproxy-operator; do
     gzip -9 --no-name >"$root/THIRD-PARTY-LICENSES.txt.gz"
   find "$root" -type d -exec chmod 0755 {} +
   chmod 0644 "$root"/etc/{passwd,group} "$root"/*.gz
+  # A new volume gets the owner of the folder on which it is mounted. Without one, the proxy could not write to it.
+  user_folders=
+  if [ "$program" = bindproxy ]; then
+    install -d -m 0755 "$root"/var{,/lib,/log}
+    install -d -m 0700 "$root/var/lib/bindproxy"
+    install -d -m 0750 "$root/var/log/bindproxy"
+    user_folders="var/lib/bindproxy var/log/bindproxy"
+  fi
 
   archive=target/images/$program.tar
   LABELS="title=$program version=$version revision=$revision licenses=Apache-2.0" SECOND_TAG=$second_tag \
-    deploy/image.sh "$registry/$program:$tag" "$root" "$archive" "/$program"
+    USER_FOLDERS=$user_folders deploy/image.sh "$registry/$program:$tag" "$root" "$archive" "/$program"
   [ -z "$second_tag" ] || echo "  also tagged $second_tag"
   bytes=$(du --summarize --apparent-size --bytes "$root" | cut -f1)
   printf '  %s MB unpacked, %s MB as archive\n' \

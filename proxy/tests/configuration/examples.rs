@@ -64,6 +64,18 @@ fn the_example_of_each_directory_is_complete() {
 }
 
 #[test]
+fn the_compose_example_writes_to_its_volumes() {
+    let text = fs::read_to_string(deploy().join("examples/compose/config/bindproxy.yaml")).unwrap();
+    let config = furnished().load(&text).unwrap().config;
+    assert!(config.cache.state_file.unwrap().starts_with("/var/lib/bindproxy"));
+    assert_eq!(config.audit.unwrap().output.file, Some(AUDIT_FILE.into()));
+    let compose = fs::read_to_string(deploy().join("examples/compose/compose.yaml")).unwrap();
+    for volume in ["- state:/var/lib/bindproxy\n", "- logs:/var/log/bindproxy\n"] {
+        assert!(compose.contains(volume), "{volume}");
+    }
+}
+
+#[test]
 fn the_sidecar_example_takes_ldap_only_on_loopback_and_needs_no_secrets() {
     let text = fs::read_to_string(deploy().join("examples/sidecar.yaml")).unwrap();
     let config = furnished().load(&text).unwrap().config;

@@ -12,7 +12,7 @@ use crate::schema::entries;
 
 const EXAMPLES: &str = "deploy/examples";
 /// A part of a configuration, and files for other programs.
-const NO_CONFIGURATIONS: [&str; 3] = ["/cluster/base.yaml", "/argocd/", "/prometheus/"];
+const NO_CONFIGURATIONS: [&str; 4] = ["/cluster/base.yaml", "/compose.yaml", "/argocd/", "/prometheus/"];
 
 #[test]
 fn configurations_pass_check() {
