@@ -19,7 +19,7 @@ help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 # With a test among the targets, the libraries have the features that they have in `make test`, and are not built again.
-demo: ## a stale password hammers a directory, without and with the proxy (ONCE=1: end after the story)
+demo: ## a stale password and a guesser, without and with the proxy, and its status page (ONCE=1: end after the stories)
 	@.ci/need cargo cc
 	@cargo build --locked --workspace --bin bindproxy --test directory
 	@exec target/debug/bindproxy demo $(if $(ONCE),--once)

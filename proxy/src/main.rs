@@ -97,7 +97,7 @@ fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
 
 fn demo(cli: &Cli, arguments: &cli::DemoArgs) -> anyhow::Result<Outcome> {
     // The demo writes to stdout, and log messages would interrupt it.
-    bindproxy_process::logging::init(cli.log_format, cli.log_level.unwrap_or(LogLevel::Warn))?;
+    bindproxy_process::logging::init(cli.log_format, cli.log_level.unwrap_or(LogLevel::Error))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (out, colours) = (&mut io::stdout(), demo::colours_on_stdout());
     match &arguments.part {
@@ -109,6 +109,7 @@ fn demo(cli: &Cli, arguments: &cli::DemoArgs) -> anyhow::Result<Outcome> {
         Some(cli::DemoPart::Directory { listen }) => {
             runtime.block_on(demo::serve_directory(*listen, demo::stop_signal(), out, colours))?;
         }
+        Some(cli::DemoPart::Config) => out.write_all(demo::Addresses::USUAL.configuration().as_bytes())?,
         Some(cli::DemoPart::Login { server, password, times }) => {
             runtime.block_on(demo::log_in(server, password, *times, out, colours))?;
         }

@@ -74,6 +74,21 @@ async fn the_demo_keeps_serving_and_shows_what_reaches_the_directory() {
     });
     let shown = paper.shows("What reaches the directory").await;
     assert!(shown.contains("directory counted: direct 20, through bindproxy 1\n"));
+    let get = async |marker: &str, path: &'static str| {
+        let address = shown.split_once(marker).unwrap().1.split(['/', '\n']).next().unwrap().parse().unwrap();
+        let (answered, answer) = tokio::sync::oneshot::channel();
+        std::thread::spawn(move || answered.send(bindproxy_testkit::scrape::get(address, path)));
+        answer.await.unwrap().unwrap().1
+    };
+    for (marker, path, expected) in [
+        ("--admin http://", "/api/v1/explain?name=alice", "Alice Archer can log in. One device still sends an old"),
+        ("--admin http://", "/api/v1/explain?name=bob", "Bob Baker cannot log in through Webmail"),
+        ("--admin http://", "/api/v1/report", "\"forwarded\":3,\"lockoutsPrevented\":2"),
+        ("http://", "/status", "Cannot log in through Webmail"),
+    ] {
+        let answer = get(marker, path).await;
+        assert!(answer.contains(expected), "{answer}");
+    }
     let (_, address) = shown.split_once("ldapwhoami -x -H ldap://").unwrap();
     let address: SocketAddr = address.split(' ').next().unwrap().parse().unwrap();
     let mut phone = Client::connect(address).await.unwrap();

@@ -42,9 +42,13 @@ pub struct Directory {
     pub(crate) policy: Policy,
     pub(crate) flavour: Flavour,
     pub(crate) results_from_passwords: bool,
+    pub(crate) shows_accounts: bool,
+    pub(crate) epoch: Duration,
     pub(crate) log: Log,
     pub(crate) hasher: RandomState,
 }
+
+pub(crate) const START_OF_2000: Duration = Duration::from_secs(946_684_800);
 
 /// The state of one connection that influences answers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -102,7 +106,19 @@ impl Directory {
         let accounts = vec![Account::default(); entries.len()];
         let log = Log::default();
         let hasher = RandomState::new();
-        Self { entries, accounts, keys, names, policy, flavour, results_from_passwords, log, hasher }
+        Self {
+            entries,
+            accounts,
+            keys,
+            names,
+            policy,
+            flavour,
+            results_from_passwords,
+            shows_accounts: false,
+            epoch: START_OF_2000,
+            log,
+            hasher,
+        }
     }
 
     pub fn log(&self) -> &Log {

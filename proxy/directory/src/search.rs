@@ -94,22 +94,26 @@ impl Directory {
         let entry = &self.entries[index];
         let account = &self.accounts[index];
         let mut operational = vec![("entryDN".to_owned(), vec![entry.dn.clone().into_bytes()])];
+        if self.shows_accounts {
+            let id = format!("00000000-0000-4000-8000-{index:012x}");
+            operational.push(("entryUUID".to_owned(), vec![id.into_bytes()]));
+        }
         if !account.failures().is_empty() {
-            let times = account.failures().iter().map(|&tick| generalized_time(tick)).collect();
+            let times = account.failures().iter().map(|&tick| generalized_time(self.epoch + tick)).collect();
             operational.push(("pwdFailureTime".to_owned(), times));
         }
         if let Some(since) = account.locked_since() {
-            operational.push(("pwdAccountLockedTime".to_owned(), vec![generalized_time(since)]));
+            operational.push(("pwdAccountLockedTime".to_owned(), vec![generalized_time(self.epoch + since)]));
         }
         if let Some(changed) = entry.password_changed {
-            operational.push(("pwdChangedTime".to_owned(), vec![generalized_time(changed)]));
+            operational.push(("pwdChangedTime".to_owned(), vec![generalized_time(self.epoch + changed)]));
         }
         let administrator = session.identity.is_some_and(|reader| self.entries[reader].administrator);
         View { entry, operational, shows_password: administrator || session.identity == Some(index) }
     }
 
     fn root_dse(&self, session: &SessionState) -> (Entry, Attributes) {
-        let root = Entry::new("", &[("objectClass", "top")]);
+        let mut root = Entry::new("", &[("objectClass", "top")]);
         let list = |values: &[&[u8]]| values.iter().map(|value| value.to_vec()).collect::<Vec<_>>();
         let mut operational = vec![
             ("supportedLDAPVersion".to_owned(), list(&[b"3"])),
@@ -125,6 +129,7 @@ impl Directory {
             operational.push(("supportedControl".to_owned(), list(&[oid::PASSWORD_POLICY])));
         }
         match self.flavour {
+            Flavour::OpenLdap if self.shows_accounts => root.add_value("objectClass", b"OpenLDAProotDSE".to_vec()),
             Flavour::OpenLdap => {}
             Flavour::DirectoryServer389 => {
                 operational.push(("vendorName".to_owned(), list(&[b"389 Project"])));
@@ -210,12 +215,9 @@ fn entry_operation(view: &View<'_>, search: &SearchRequest) -> Vec<u8> {
     message::search_entry(&view.entry.dn, &selected)
 }
 
-/// Formats the directory's time as a GeneralizedTime. To avoid a calendar, time starts on 1 January 2000 and every
-/// month has 28 days.
-fn generalized_time(now: Duration) -> Vec<u8> {
-    let seconds = now.as_secs();
-    let days = seconds / 86_400;
-    let (year, month, day) = (2000 + days / 336, days % 336 / 28 + 1, days % 28 + 1);
-    let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
-    format!("{year:04}{month:02}{day:02}{hour:02}{minute:02}{second:02}.{:06}Z", now.subsec_micros()).into_bytes()
+fn generalized_time(since_1970: Duration) -> Vec<u8> {
+    let moment = time::OffsetDateTime::UNIX_EPOCH + since_1970;
+    let (year, month, day) = moment.to_calendar_date();
+    let (hour, minute, second, micros) = moment.to_hms_micro();
+    format!("{year:04}{:02}{day:02}{hour:02}{minute:02}{second:02}.{micros:06}Z", u8::from(month)).into_bytes()
 }

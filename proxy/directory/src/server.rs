@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::{broadcast, mpsc, oneshot};
 use tokio::task::JoinSet;
 
-use crate::answer::Directory;
+use crate::answer::{Directory, START_OF_2000};
 use crate::connection;
 use crate::entry::{Entry, default_entries};
 use crate::lockout::Policy;
@@ -35,6 +35,10 @@ pub struct Options {
     pub entries: Vec<Entry>,
     /// A simple bind with the password `rc52` gets result code 52.
     pub results_from_passwords: bool,
+    /// Shows enough of OpenLDAP for a proxy to read accounts: the class of its rootDSE, and `entryUUID`.
+    pub shows_accounts: bool,
+    /// The date at which the directory's time starts, as the time since 1970.
+    pub epoch: Duration,
 }
 
 impl Default for Options {
@@ -49,6 +53,8 @@ impl Default for Options {
             flavour: Flavour::default(),
             entries: default_entries(),
             results_from_passwords: false,
+            shows_accounts: false,
+            epoch: START_OF_2000,
         }
     }
 }
@@ -91,7 +97,18 @@ impl Directory {
 
     /// Returns the handle of a listening directory, and the future that serves its connections.
     async fn listen(options: Options) -> Result<(RunningDirectory, impl Future<Output = ()> + Send), StartError> {
-        let Options { listen, listen_ldaps, socket, tls, policy, flavour, entries, results_from_passwords } = options;
+        let Options {
+            listen,
+            listen_ldaps,
+            socket,
+            tls,
+            policy,
+            flavour,
+            entries,
+            results_from_passwords,
+            shows_accounts,
+            epoch,
+        } = options;
         if listen_ldaps.is_some() && tls.is_none() {
             return Err(StartError::NoTls);
         }
@@ -104,7 +121,8 @@ impl Directory {
         if let (Some(listener), Some(address)) = (&listeners.ldaps, listen_ldaps) {
             addresses.ldaps = Some(local(listener, address)?);
         }
-        let directory = Directory::new(entries, policy, flavour, results_from_passwords);
+        let directory =
+            Directory { shows_accounts, epoch, ..Directory::new(entries, policy, flavour, results_from_passwords) };
         let shared = Arc::new(Shared::new(directory, tls));
         let (commands, command_receiver) = mpsc::channel(4);
         let announcements = broadcast::Sender::new(16);

@@ -143,7 +143,7 @@ pub struct DemoArgs {
     /// Exit after the demonstration instead of keeping the proxy running; implied if standard input is not a terminal.
     #[arg(long, env = "BINDPROXY_ONCE", value_parser = clap::builder::FalseyValueParser::new())]
     pub once: bool,
-    /// Address of the demo's LDAP proxy.
+    /// Address of the demo's LDAP proxy. A second listener and the status page take free ports of loopback.
     #[arg(long, env = "BINDPROXY_LISTEN", value_name = "ADDRESS", default_value = "127.0.0.1:3389")]
     pub listen: SocketAddr,
     /// Address of the demo's metrics and API.
@@ -160,6 +160,8 @@ pub enum DemoPart {
         #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:10389")]
         listen: SocketAddr,
     },
+    /// Print the configuration of the demo's proxy. It runs as it is in front of `demo directory`.
+    Config,
     /// Log the demo's alice in, and print the answers.
     Login {
         /// The proxy, or the demo's directory.

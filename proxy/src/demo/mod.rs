@@ -1,11 +1,15 @@
-//! `bindproxy demo`: a phone sends a stale password to a directory, first directly and then through bindproxy. The
+//! `bindproxy demo`: a phone sends a stale password, and a stranger guesses, first directly and then through bindproxy. The
 //! directory's count of failed binds shows the difference.
 //!
-//! The directory is [`bindproxy_directory`], and the phone is [`bindproxy_directory::client`].
+//! The directory is [`bindproxy_directory`], and its clients are [`bindproxy_directory::client`].
 
+mod clients;
+mod configuration;
+mod directory;
+mod guesses;
+mod old_password;
 mod parts;
 mod screen;
-mod story;
 
 use std::io::{self, IsTerminal, Write};
 use std::net::{SocketAddr, TcpListener};
@@ -15,9 +19,12 @@ use std::time::Duration;
 use thiserror::Error;
 
 use bindproxy_directory::client::ClientError;
-use bindproxy_directory::{Directory, StartError};
+use bindproxy_directory::{RunningDirectory, StartError};
+pub use configuration::Addresses;
+use configuration::loopback;
+use directory::{ALICE, BOB};
 pub use parts::{log_in, serve_directory};
-use screen::Screen;
+use screen::{Screen, Tone};
 
 use crate::config;
 use crate::server::Server;
@@ -25,6 +32,11 @@ use crate::server::run::{RunError, default_workers};
 
 /// How long the demo's proxy waits for its clients when the demo ends.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+/// Number of failures that lock an account. The soft lockout wants some room.
+const THRESHOLD: u32 = 5;
+const LOCK_TIME: Duration = Duration::from_secs(30 * 60);
+/// How long the proxy may take to read the lockout policy.
+const SURVEY_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
@@ -51,11 +63,7 @@ pub enum DemoError {
     #[error("the proxy did not start")]
     Proxy(#[source] RunError),
     #[error("{who} got no answer")]
-    Client {
-        /// The client, and the server that it asked.
-        who: &'static str,
-        source: ClientError,
-    },
+    Client { who: &'static str, source: ClientError },
     #[error("no answer from {server:?}, which must be the HOST:PORT of an LDAP server")]
     Server { server: String, source: ClientError },
     /// The result differs from what the demo promises.
@@ -77,19 +85,20 @@ pub async fn run(
     ensure_port_is_free(listen, "--listen")?;
     ensure_port_is_free(admin, "--admin-listen")?;
     let mut screen = Screen::new(out, colours);
-    let directory = Directory::start(story::directory()).await?;
-    story::introduce(&mut screen, &directory)?;
-    let direct = story::without_proxy(&mut screen, &directory).await?;
-    story::unlock(&mut screen, &directory, listen)?;
-    let proxy = start_proxy(&configuration(listen, admin, directory.addr())).map_err(DemoError::Proxy)?;
-    let listen = proxy.addresses().first().map_or(listen, |(_, address)| *address);
+    let directory = directory::start(loopback(0), THRESHOLD, Some(LOCK_TIME)).await?;
+    directory::introduce(&mut screen, &directory, THRESHOLD)?;
+    let wanted =
+        Addresses { webmail: listen, wiki: loopback(0), page: loopback(0), admin, directory: directory.addr() };
+    let (proxy, addresses) = start_proxy(wanted).map_err(DemoError::Proxy)?;
     let ended = async {
-        story::with_proxy(&mut screen, &directory, listen, direct).await?;
+        wait_for_policy(&proxy).await?;
+        play(&mut screen, &directory, &addresses).await?;
         if !once {
-            story::invite(&mut screen, listen, proxy.admin_address())?;
+            invite(&mut screen, &addresses)?;
             tokio::select! {
                 stopped = stop => stopped?,
-                watched = story::watch(&mut screen, &directory) => watched?,
+                watched = directory::watch(&mut screen, &directory, THRESHOLD) => watched?,
+                polled = old_password::keep_polling(addresses.webmail) => polled?,
             }
             screen.line("")?;
         }
@@ -102,9 +111,62 @@ pub async fn run(
     ended
 }
 
-fn start_proxy(configuration: &str) -> Result<Server, RunError> {
-    let loaded = config::load_text(configuration, Path::new("."))?;
-    Ok(Server::start(&loaded, default_workers(), None)?)
+/// Also returns the addresses with the ports that the proxy has got.
+fn start_proxy(mut addresses: Addresses) -> Result<(Server, Addresses), RunError> {
+    let loaded = config::load_text(&addresses.configuration(), Path::new("."))?;
+    let proxy = Server::start(&loaded, default_workers(), None)?;
+    if let (&[(_, webmail), (_, wiki)], Some(page)) = (proxy.addresses(), proxy.page_address()) {
+        addresses = Addresses { webmail, wiki, page, admin: proxy.admin_address(), ..addresses };
+    }
+    Ok((proxy, addresses))
+}
+
+async fn wait_for_policy(proxy: &Server) -> Result<(), DemoError> {
+    let known = async {
+        while proxy.shared.gate.lockout().is_none() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let waited = tokio::time::timeout(SURVEY_TIMEOUT, known).await;
+    waited.map_err(|_| DemoError::Promise("the proxy has not read the lockout policy".to_owned()))
+}
+
+async fn play(screen: &mut Screen<'_>, directory: &RunningDirectory, proxy: &Addresses) -> Result<(), DemoError> {
+    let phone = old_password::play(screen, directory, proxy.webmail).await?;
+    let is_bob_protected = guesses::play(screen, directory, proxy).await?;
+    screen.title("The old password of alice's phone, in one line")?;
+    screen.line(&format!("directory counted: direct {}, through bindproxy {}", phone.direct, phone.through))?;
+    phone.check()?;
+    if !is_bob_protected {
+        return Err(DemoError::Promise("bob should have been refused at the webmail, and only there".to_owned()));
+    }
+    Ok(())
+}
+
+/// Prints the address of the page, and commands to try.
+fn invite(
+    screen: &mut Screen<'_>,
+    Addresses { webmail, wiki, page, admin, directory: _ }: &Addresses,
+) -> io::Result<()> {
+    // After `make demo`, the program is not in the PATH.
+    let program = std::env::args_os().next().unwrap_or_else(|| "bindproxy".into());
+    let program = program.display();
+    let seconds = old_password::PHONE_INTERVAL.as_secs();
+    screen.title(&format!(
+        "The phone goes on every {seconds} s, until Ctrl-C. Try, in a browser and another terminal:"
+    ))?;
+    for (what, command) in [
+        ("the status page", format!("http://{page}/status")),
+        ("which device it is", format!("{program} explain alice --admin http://{admin}")),
+        ("why bob is refused", format!("{program} explain bob --admin http://{admin}")),
+        ("what was prevented", format!("{program} report --admin http://{admin}")),
+        ("this configuration", format!("{program} demo config")),
+        ("alice at the webmail", format!("ldapwhoami -x -H ldap://{webmail} -D {} -w {}", ALICE.dn, ALICE.password)),
+        ("bob at the wiki", format!("ldapwhoami -x -H ldap://{wiki} -D {} -w {}", BOB.dn, BOB.password)),
+    ] {
+        screen.fact(what, &command, Tone::Plain)?;
+    }
+    screen.title("What reaches the directory from now on:")
 }
 
 /// Waits for Ctrl-C or SIGTERM.
@@ -126,38 +188,23 @@ fn ensure_port_is_free(address: SocketAddr, flag: &'static str) -> Result<(), De
     TcpListener::bind(address).map(drop).map_err(|source| DemoError::Port { address, flag, source })
 }
 
-/// Returns the configuration of the demo's proxy, as a user would write it.
-fn configuration(listen: SocketAddr, admin: SocketAddr, directory: SocketAddr) -> String {
-    let (host, port) = (directory.ip(), directory.port());
-    format!(
-        "listeners:\n- {{name: ldap, address: \"{listen}\"}}\n\
-         upstreams:\n- {{name: directory, host: \"{host}\", port: {port}}}\n\
-         admin: {{address: \"{admin}\"}}\n\
-         logging: {{level: warn}}\n"
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn the_configuration_of_the_demo_parses_and_has_the_given_addresses() {
-        let text = configuration(
-            "127.0.0.1:3389".parse().unwrap(),
-            "[::1]:9390".parse().unwrap(),
-            "127.0.0.1:1389".parse().unwrap(),
-        );
-        let config: config::Config = serde_saphyr::from_str(&text).unwrap();
-        assert_eq!(config.upstreams[0].effective_port(), 1389);
-        assert_eq!(config.listeners[0].address, Some("127.0.0.1:3389".parse().unwrap()));
+    fn the_printed_configuration_is_good() {
+        let loaded = config::load_text(&Addresses::USUAL.configuration(), Path::new(".")).unwrap();
+        assert_eq!(loaded.config.upstreams[0].effective_port(), 10389);
+        assert_eq!(loaded.warnings, []);
     }
 
     #[tokio::test]
     async fn the_demo_fails_if_every_stale_bind_reaches_the_directory() {
-        let directory = Directory::start(story::directory()).await.unwrap();
+        let directory = directory::start(loopback(0), THRESHOLD, None).await.unwrap();
+        let no_proxy = Addresses { webmail: directory.addr(), wiki: directory.addr(), ..Addresses::USUAL };
         let mut out = Vec::new();
-        let outcome = story::with_proxy(&mut Screen::new(&mut out, true), &directory, directory.addr(), 20).await;
+        let outcome = play(&mut Screen::new(&mut out, true), &directory, &no_proxy).await;
         assert!(matches!(outcome, Err(DemoError::Promise(_))), "{outcome:?}");
         let text = String::from_utf8(out).unwrap();
         assert!(text.ends_with("directory counted: direct 20, through bindproxy 20\n"), "{text}");

@@ -5,13 +5,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bindproxy_directory::client::{Client, ClientError};
-use bindproxy_directory::{Directory, Options};
 
+use super::directory::{self, ALICE};
 use super::screen::{Screen, Tone};
-use super::story::{self, ALICE};
 use super::{DemoError, ensure_port_is_free};
 use crate::codec::code;
 
+/// Number of failures that lock an account, until the directory is started again.
+const THRESHOLD: u32 = 3;
 /// The pause before a client connects again.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// A Kubernetes Service refuses connections for a second or two after its first pod has become ready.
@@ -28,12 +29,12 @@ pub async fn serve_directory(
 ) -> Result<(), DemoError> {
     ensure_port_is_free(listen, "--listen")?;
     let mut screen = Screen::new(out, colours);
-    let directory = Directory::start(Options { listen, ..story::directory() }).await?;
-    story::introduce(&mut screen, &directory)?;
+    let directory = directory::start(listen, THRESHOLD, None).await?;
+    directory::introduce(&mut screen, &directory, THRESHOLD)?;
     screen.title("What reaches the directory:")?;
     let ended = tokio::select! {
         stopped = stop => stopped,
-        watched = story::watch(&mut screen, &directory) => watched,
+        watched = directory::watch(&mut screen, &directory, THRESHOLD) => watched,
     };
     directory.stop().await;
     Ok(ended?)
@@ -72,7 +73,7 @@ pub async fn log_in(
 
 async fn log_in_once(server: &str, password: &str) -> Result<u32, ClientError> {
     let mut client = connect(server).await?;
-    let (answer, _) = client.bind(ALICE, password).await?;
+    let (answer, _) = client.bind(ALICE.dn, password).await?;
     client.unbind().await?;
     Ok(answer)
 }

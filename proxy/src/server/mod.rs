@@ -56,6 +56,7 @@ pub struct Server {
     pub reloader: Arc<Reloader>,
     addresses: Vec<(String, SocketAddr)>,
     admin_address: SocketAddr,
+    page_address: Option<SocketAddr>,
     sockets: Vec<PathBuf>,
     workers: Vec<JoinHandle<()>>,
     control_thread: JoinHandle<()>,
@@ -90,6 +91,7 @@ impl Server {
         let status_page = loaded.config.status_page.as_ref();
         let page_socket = status_page.map(|page| http_port::listen("statusPage.address", page.address)).transpose()?;
         let admin_address = admin_socket.local_addr()?;
+        let page_address = page_socket.as_ref().map(std::net::TcpListener::local_addr).transpose()?;
         let membership = cluster::start::bind(loaded)?;
         let listener_names: Vec<_> = loaded.config.listeners.iter().map(|listener| listener.name.clone()).collect();
         let upstream_names: Vec<_> = loaded.config.upstreams.iter().map(|upstream| upstream.name.clone()).collect();
@@ -156,6 +158,7 @@ impl Server {
             reloader,
             addresses,
             admin_address,
+            page_address,
             sockets,
             workers,
             control_thread,
@@ -173,6 +176,10 @@ impl Server {
     /// Returns the name and bound address of each TCP listener. A configured port 0 is replaced by the real one.
     pub fn addresses(&self) -> &[(String, SocketAddr)] {
         &self.addresses
+    }
+
+    pub fn page_address(&self) -> Option<SocketAddr> {
+        self.page_address
     }
 
     pub fn admin_address(&self) -> SocketAddr {

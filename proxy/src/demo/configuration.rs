@@ -1,0 +1,51 @@
+//! The configuration of the demo's proxy, as a user would write it.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+#[derive(Clone, Copy, Debug)]
+pub struct Addresses {
+    pub(super) webmail: SocketAddr,
+    pub(super) wiki: SocketAddr,
+    pub(super) page: SocketAddr,
+    pub(super) admin: SocketAddr,
+    pub(super) directory: SocketAddr,
+}
+
+pub(super) const fn loopback(port: u16) -> SocketAddr {
+    SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port)
+}
+
+impl Addresses {
+    /// The directory's is that of `demo directory`.
+    pub const USUAL: Self = Self {
+        webmail: loopback(3389),
+        wiki: loopback(3390),
+        page: loopback(8443),
+        admin: loopback(9390),
+        directory: loopback(10389),
+    };
+
+    pub fn configuration(&self) -> String {
+        let Self { webmail, wiki, page, admin, directory } = self;
+        format!(
+            r#"listeners:
+- {{name: ldap, address: "{webmail}"}}
+- {{name: wiki, address: "{wiki}"}}
+# After too many guesses at an account, only the application through which they come is stopped.
+applications:
+- {{name: Webmail, listeners: [ldap], hint: "grep {{login}} /var/log/webmail.log"}}
+- {{name: Wiki, listeners: [wiki]}}
+upstreams:
+- {{name: directory, host: "{}", port: {}}}
+# Reads the state of accounts. Most directories need bindDN and passwordFile here.
+directory: {{}}
+softLockout: {{}}
+# Without login, everybody on this host may use the page.
+statusPage: {{address: "{page}"}}
+admin: {{address: "{admin}"}}
+"#,
+            directory.ip(),
+            directory.port()
+        )
+    }
+}
