@@ -6,4 +6,5 @@ mod crd;
 mod platforms;
 mod probes;
 mod rendering;
+mod replacement;
 mod troubleshooting;

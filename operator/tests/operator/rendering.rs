@@ -17,7 +17,7 @@ use bindproxy_operator::settings::Defaults;
 use kube::core::ApiResource;
 use serde_json::json;
 
-fn folder() -> PathBuf {
+pub(crate) fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/bindproxies/accepted")
 }
 

@@ -29,6 +29,23 @@ struct Membership<'a> {
     discovery: &'a Discovery,
 }
 
+type IsSame = fn(&RestartOnly<'_>, &RestartOnly<'_>) -> bool;
+
+/// Stands for adding or removing the section.
+const WHOLE_CLUSTER: &str = "cluster";
+
+/// Both the refusal of a reload and the marks in the reference come from this list.
+const FIELDS: [(&str, IsSame); 8] = [
+    ("listeners", |one, other| one.listeners == other.listeners),
+    ("admin.address", |one, other| one.admin_address == other.admin_address),
+    ("statusPage.address", |one, other| one.status_page_address == other.status_page_address),
+    (WHOLE_CLUSTER, |one, other| one.cluster.is_some() == other.cluster.is_some()),
+    ("cluster.name", |one, other| one.of_cluster(|it| it.name) == other.of_cluster(|it| it.name)),
+    ("cluster.address", |one, other| one.of_cluster(|it| it.address) == other.of_cluster(|it| it.address)),
+    ("cluster.nodeName", |one, other| one.of_cluster(|it| it.node_name) == other.of_cluster(|it| it.node_name)),
+    ("cluster.discovery", |one, other| one.of_cluster(|it| it.discovery) == other.of_cluster(|it| it.discovery)),
+];
+
 impl<'a> RestartOnly<'a> {
     pub fn of(config: &'a Config) -> Self {
         let Config {
@@ -64,20 +81,17 @@ impl<'a> RestartOnly<'a> {
 
     /// Returns the first setting that differs from `other`, for a message.
     pub fn difference(&self, other: &Self) -> Option<&'static str> {
-        if self.listeners != other.listeners {
-            return Some("listeners");
-        }
-        if self.admin_address != other.admin_address {
-            return Some("admin.address");
-        }
-        if self.status_page_address != other.status_page_address {
-            return Some("statusPage.address");
-        }
-        match (&self.cluster, &other.cluster) {
-            (Some(this), Some(other)) => this.difference(other),
-            (None, None) => None,
-            (Some(_), None) | (None, Some(_)) => Some("cluster"),
-        }
+        FIELDS.iter().find(|(_, is_same)| !is_same(self, other)).map(|(field, _)| *field)
+    }
+
+    /// Returns true if a change of this field, such as `listeners[].cacheMode`, needs a restart.
+    pub(crate) fn includes(path: &str) -> bool {
+        let is_within = |field: &str| path.strip_prefix(field).is_some_and(|rest| rest.starts_with(['.', '[']));
+        FIELDS.iter().any(|(field, _)| path == *field || (*field != WHOLE_CLUSTER && is_within(field)))
+    }
+
+    fn of_cluster<T>(&self, field: impl Fn(&Membership<'a>) -> T) -> Option<T> {
+        self.cluster.as_ref().map(field)
     }
 }
 
@@ -95,15 +109,5 @@ impl<'a> Membership<'a> {
             coordination: _,
         } = cluster;
         Self { name, address: *address, node_name: node_name.as_deref(), discovery }
-    }
-
-    fn difference(&self, other: &Self) -> Option<&'static str> {
-        let fields = [
-            ("cluster.name", self.name == other.name),
-            ("cluster.address", self.address == other.address),
-            ("cluster.nodeName", self.node_name == other.node_name),
-            ("cluster.discovery", self.discovery == other.discovery),
-        ];
-        fields.into_iter().find_map(|(field, same)| (!same).then_some(field))
     }
 }

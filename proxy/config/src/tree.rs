@@ -155,11 +155,26 @@ pub(crate) fn element(parent: &str, index: usize) -> String {
 /// Returns the text in quotes, shortened to one line and without control characters.
 pub(crate) fn quoted(text: &str) -> String {
     const MAX_SHOWN_CHARACTERS: usize = 60;
+    let text = if text.contains("://") { without_password(text) } else { text.to_owned() };
     let mut shown: String = text.chars().take(MAX_SHOWN_CHARACTERS).flat_map(char::escape_debug).collect();
     if text.chars().nth(MAX_SHOWN_CHARACTERS).is_some() {
         shown.push('…');
     }
     format!("\"{shown}\"")
+}
+
+/// Hides the login in `ldap://admin:secret@dc1`, and in the extension `x-bindpw`. The password may contain any character.
+pub(crate) fn without_password(url: &str) -> String {
+    let is_scheme = |scheme: &str| !scheme.contains([':', '@']);
+    let start = url.find("://").filter(|at| is_scheme(&url[..*at])).map_or(0, |at| at + "://".len());
+    let (scheme, mut rest) = url.split_at(start);
+    if let Some(at) = rest.to_ascii_lowercase().find("bindpw=") {
+        rest = &rest[..at + "bindpw=".len()];
+    }
+    match rest.rsplit_once('@') {
+        Some((_, host)) => format!("{scheme}…@{host}"),
+        None => format!("{scheme}{rest}"),
+    }
 }
 
 impl<'de> Deserialize<'de> for Node {

@@ -15,6 +15,7 @@ mod pasted;
 mod problems;
 mod properties;
 mod relays;
+mod restarts;
 mod saved_files;
 mod search_cache;
 mod tls_material;

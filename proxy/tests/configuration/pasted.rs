@@ -86,3 +86,28 @@ fn a_file_mode_as_a_number_is_shown_in_octal() {
     assert!(matches!(&warnings(&with("'432'"))[..], [only] if only.ends_with("write `\"0660\"`")));
     assert_eq!(warnings(&with("'660'")), Vec::<String>::new());
 }
+
+#[test]
+fn a_password_in_a_url_is_never_printed() {
+    for host in [
+        "'ldaps://admin:s3cret@dc1:636'",
+        "'ldap://cn=admin,dc=corp:s3cret/@ s3cret?@dc1/dc=corp'",
+        "'admin:s3cret@dc1'",
+        "'ldap://a:s3cret@dc2, ldap://a:s3cret@dc1'",
+        "'ldap://dc1/????bindname=a,X-BINDPW=s3cret@s3cret'",
+    ] {
+        let said = Folder::new().problems(&format!("{LISTENERS}upstreams:\n- name: b\n  host: {host}\n")).concat();
+        assert!(said.contains("dc1") && !said.contains("s3cret"), "{said}");
+    }
+}
+
+#[test]
+fn trusting_the_headers_of_everybody_is_a_warning() {
+    let said = warnings(&format!(
+        "listeners: [{{name: a, address: '127.0.0.1:3389', proxyProtocol: {{mode: V2, trustedCIDRs: [10.0.0.0/8, '::/0']}}}}]\n\
+         {UPSTREAMS}statusPage: {{address: '127.0.0.1:8443', proxyLogin: {{userHeader: User, trustedCIDRs: [0.0.0.0/0]}}}}"
+    ));
+    assert_eq!(said.len(), 2, "{said:?}");
+    assert!(said[0].starts_with("listeners[0].proxyProtocol.trustedCIDRs[1]: ::/0 trusts everybody"), "{said:?}");
+    assert!(said[1].contains("opens the page"), "{said:?}");
+}

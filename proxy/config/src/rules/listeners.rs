@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::net::SocketAddr;
 
-use super::{name, network, socket};
+use super::{name, socket, trusted_network};
 use crate::problem::Report;
 use crate::tree::{element, quoted};
 use crate::{
@@ -226,7 +226,7 @@ fn check_proxy_protocol(report: &mut Report, path: &str, listener: &Listener, pr
         report.problem(&path, &[], "no network is trusted, so every connection would be closed", remedy);
     }
     for (index, text) in trusted_cidrs.iter().enumerate() {
-        network(report, element(&path, index), text);
+        trusted_network(report, element(&path, index), text, "gives a client any address");
     }
 }
 

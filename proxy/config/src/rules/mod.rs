@@ -155,6 +155,15 @@ fn network(report: &mut Report, path: impl Into<String>, text: &str) -> Option<C
     None
 }
 
+/// Checks a network whose headers are believed. `harm` is what a stranger could do if it were everything.
+fn trusted_network(report: &mut Report, path: String, text: &str, harm: &str) {
+    // Some write everything as two halves.
+    if network(report, &path, text).is_some_and(|network| network.prefix() <= 1) {
+        let cause = format!("{text} trusts everybody, so an invented header {harm}");
+        report.warning(path, &[], cause, "write only the addresses of those who send the header");
+    }
+}
+
 /// Checks the path of a unix socket, whose address has room for 107 bytes (unix(7)).
 fn socket(report: &mut Report, path: &str, socket: &std::path::Path) {
     const LONGEST: usize = 107;

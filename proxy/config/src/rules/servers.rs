@@ -6,7 +6,7 @@ use std::path::Path;
 use super::socket;
 use crate::host_port::is_host;
 use crate::problem::Report;
-use crate::tree::quoted;
+use crate::tree::{quoted, without_password};
 use crate::{ClientTls, HostPort, TlsVersion};
 
 /// The fields of a server, as far as the rules for upstreams and targets agree.
@@ -59,7 +59,7 @@ impl<Mode> ServerFields<'_, Mode> {
         }
         self.check_port(report);
         if let Some(host) = self.host {
-            self.check_host(report, host);
+            self.check_host(report, &without_password(host));
         }
     }
 

@@ -1,7 +1,7 @@
 //! Rules for `statusPage`.
 
 use super::listeners::collide;
-use super::network;
+use super::trusted_network;
 use crate::problem::Report;
 use crate::tree::{element, quoted};
 use crate::{Config, ProxyLogin, StatusPage, StatusPageLogin};
@@ -63,6 +63,6 @@ fn check_proxy_login(proxy_login: &ProxyLogin, report: &mut Report) {
         report.problem(path, &[], "no address is trusted, so nobody could sign in", remedy);
     }
     for (index, text) in trusted_cidrs.iter().enumerate() {
-        network(report, element(path, index), text);
+        trusted_network(report, element(path, index), text, "opens the page under any name");
     }
 }

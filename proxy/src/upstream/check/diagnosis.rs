@@ -124,7 +124,9 @@ fn remedy_of(target: &Target, error: &CheckError) -> Option<String> {
             }
             ConnectError::Timeout(_) => "correct host and port, or open the firewall".to_owned(),
             ConnectError::Tls(fault) => return of_tls(target, fault),
-            ConnectError::StartTlsRefused { code, diagnostic: _ } => of_start_tls(*code).to_owned(),
+            ConnectError::StartTlsRefused { code, diagnostic: _ } => {
+                of_start_tls(*code, ldaps_port(target.endpoint.port()))
+            }
             ConnectError::StartTls(error) => return of_exchange(target, error),
         },
     };
@@ -133,14 +135,22 @@ fn remedy_of(target: &Target, error: &CheckError) -> Option<String> {
 
 /// A server without a certificate fails with LDAPS too. A domain controller of Windows then answers "unavailable", and
 /// slapd answers as if it did not know StartTLS.
-fn of_start_tls(result: u32) -> &'static str {
+fn of_start_tls(result: u32, port: u16) -> String {
     match result {
-        code::UNAVAILABLE => "give the server a certificate, because a domain controller answers so while it has none",
-        code::PROTOCOL_ERROR => {
-            "give the server a certificate if it has none, or else write tls.mode: LDAPS and port: 636"
+        code::UNAVAILABLE => {
+            "give the server a certificate, because a domain controller answers so while it has none".to_owned()
         }
-        _ => "write tls.mode: LDAPS and port: 636",
+        code::PROTOCOL_ERROR => {
+            format!("give the server a certificate if it has none, or else write tls.mode: LDAPS and port: {port}")
+        }
+        _ => format!("write tls.mode: LDAPS and port: {port}"),
     }
+}
+
+/// Returns the port at which the same service speaks LDAPS. At 636, the clients of a global catalog would lose the other
+/// domains.
+fn ldaps_port(clear_text: Option<u16>) -> u16 {
+    if clear_text == Some(3268) { 3269 } else { 636 }
 }
 
 fn of_exchange(target: &Target, error: &ExchangeError) -> Option<String> {
@@ -164,7 +174,8 @@ fn perhaps_ldaps(target: &Target) -> Option<String> {
 /// on its TLS port before it has a certificate.
 fn of_tls(target: &Target, fault: &TlsFault) -> Option<String> {
     let unusual_port = target.endpoint.port().filter(|port| target.is_ldaps() && !TLS_PORTS.contains(port));
-    let clear_text = |port| format!("write port: 636, or keep port {port} and write tls.mode: StartTLS");
+    let clear_text =
+        |port| format!("write port: {}, or keep port {port} and write tls.mode: StartTLS", ldaps_port(Some(port)));
     match (fault, unusual_port) {
         (TlsFault::Silent(_), _) if !target.is_ldaps() => perhaps_ldaps(target),
         (TlsFault::Closed, Some(port)) if !CLEAR_TEXT_PORTS.contains(&port) => {

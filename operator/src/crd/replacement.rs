@@ -1,0 +1,37 @@
+//! The fields of a BindProxy that are part of the pod template, so that a change replaces the pods.
+
+/// With everything below them.
+const IN_TEMPLATE: [&str; 9] = [
+    "spec.cluster.port",
+    "spec.drain.preStopSeconds",
+    "spec.drain.terminationGracePeriodSeconds",
+    "spec.image",
+    "spec.listeners",
+    "spec.logging.format",
+    "spec.pod",
+    "spec.rollout.requireDirectory",
+    "spec.statusPage.enabled",
+];
+/// Fields with these names refer to a Secret or a ConfigMap, which the pods mount.
+const MOUNTED: [&str; 4] = ["ca", "clientCA", "pinnedCertificate", "secretRef"];
+const IN_MEMORY_LIMIT: [&str; 4] = [
+    "spec.cache.maxEntries",
+    "spec.limits.maxConnectionsPerPod",
+    "spec.limits.maxMessageBytes",
+    "spec.searchCache.maxBytes",
+];
+
+/// Returns the mark in the reference for a field such as `spec.listeners[].cacheMode`, or `None` if the pods keep running.
+pub fn replacement_mark(path: &str) -> Option<&'static str> {
+    let is_within = |field: &&str| path.strip_prefix(field).is_some_and(|rest| rest.starts_with(['.', '[']));
+    let is_mounted = path.split('.').any(|name| MOUNTED.contains(&name) || name.ends_with("SecretRef"));
+    if IN_TEMPLATE.contains(&path) || IN_TEMPLATE.iter().any(is_within) || is_mounted {
+        Some("Replaces the pods.")
+    } else if IN_MEMORY_LIMIT.contains(&path) {
+        Some("Replaces the pods if their default memory limit changes.")
+    } else if path == "spec.serverTLS.certManager" {
+        Some("Replaces the pods when it is added or removed.")
+    } else {
+        None
+    }
+}

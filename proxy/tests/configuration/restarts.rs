@@ -1,0 +1,34 @@
+//! Somebody has decided for each field whether a running proxy can take a change of it.
+
+use std::collections::BTreeSet;
+
+/// Returns the fields of a reference page that lack `mark`.
+fn unmarked(page: &str, mark: &str) -> Vec<String> {
+    let mut section = "";
+    let mut fields = Vec::new();
+    for line in page.lines().take_while(|line| *line != "## status") {
+        if let Some(heading) = line.strip_prefix("## ") {
+            section = heading;
+        } else if (line.starts_with("| `") || line.starts_with("| **`")) && !line.contains(mark) {
+            fields.push(format!("{section}: {}", line.split('`').nth(1).unwrap()));
+        }
+    }
+    fields
+}
+
+#[test]
+fn every_field_needs_a_restart_or_is_listed_as_reloaded() {
+    let mut fields = BTreeSet::from_iter(unmarked(&bindproxy::config::reference_text(), "*Needs a restart"));
+    fields.extend(unmarked(include_str!("../../../docs/reference.md"), "*Replaces the pods"));
+    let mut listed = BTreeSet::new();
+    for (section, names) in include_str!("reloaded.txt").lines().filter_map(|line| line.split_once(": ")) {
+        listed.extend(names.split(' ').map(|name| format!("{section}: {name}")));
+    }
+    let undecided: Vec<_> = fields.symmetric_difference(&listed).collect();
+    assert!(
+        undecided.is_empty(),
+        "list each of these in exactly one place: reloaded.txt beside this test, or else \
+         proxy/config/src/restart_only.rs or operator/src/crd/replacement.rs: {undecided:?}"
+    );
+    assert!(!fields.contains("listeners[]: cacheMode") && fields.contains("cache: mode"));
+}
