@@ -71,7 +71,8 @@ impl Bench {
     fn instructions_without_access_log(&mut self, directory: &Running, baseline: Option<&Path>) -> Result<()> {
         for mode in ["login", "search"] {
             let load = format!("--mode {mode}");
-            let operation = Operation { behind: behind(directory), sections: "", prepare: |_| Ok(()), load: &load };
+            let operation =
+                Operation { behind: behind(directory), members: 1, sections: "", prepare: |_| Ok(()), load: &load };
             self.compare_instructions(&format!("unlogged {mode}"), &operation, baseline, Target::AtMost(1.01))?;
         }
         Ok(())

@@ -37,8 +37,13 @@ impl Bench {
         let sections = format!("{}\nsoftLockout: {{}}", systems::reader_account(&self.yard)?);
         // This comes first, while no account has failures. The short run has the first login of each of the 100 accounts,
         // so the difference has only usual ones.
-        let prepare = |proxy: &Running| wait_until_ready(slice::from_ref(proxy));
-        let login = Operation { behind, sections: &sections, prepare, load: "--mode login --users 100" };
+        let login = Operation {
+            behind,
+            members: 1,
+            sections: &sections,
+            prepare: wait_until_ready,
+            load: "--mode login --users 100",
+        };
         self.compare_instructions("soft lockout login", &login, baseline, Target::AtMost(1.02))?;
 
         self.cpu_of_stopped_binds(&slapd, behind, &sections)?;

@@ -18,10 +18,12 @@ const OPERATIONS_A_SECOND: f64 = 5_000.0;
 /// An operation, and the proxy that does it.
 pub(super) struct Operation<'a> {
     pub(super) behind: Behind,
+    /// The instructions of all are added up, and the first gets the load. One has no cluster.
+    pub(super) members: usize,
     /// Further sections of the proxy's configuration.
     pub(super) sections: &'a str,
     /// Waits until the proxy is in the state that is to be measured.
-    pub(super) prepare: fn(&Running) -> Result<()>,
+    pub(super) prepare: fn(&[Running]) -> Result<()>,
     /// Arguments of the load generator.
     pub(super) load: &'a str,
 }
@@ -54,18 +56,23 @@ impl Bench {
 
     /// Returns the instructions of one operation. A short run is subtracted, which has the same start and end.
     fn instructions(&self, program: &Path, operation: &Operation<'_>) -> Result<f64> {
-        let Operation { behind, sections, prepare, load } = *operation;
+        let Operation { behind, members, sections, prepare, load } = *operation;
         let of_run = |operations: u32| -> Result<f64> {
-            let counts = self.yard.file("cachegrind.out");
-            let proxy = systems::under_cachegrind(&self.yard, program, behind, sections, &counts)?;
-            prepare(&proxy)?;
-            self.load_once(&proxy, &format!("{load} --conns 1 --operations {operations}"))?;
-            drop(proxy);
-            let text = fs::read_to_string(&counts).context("cachegrind's counts")?;
-            fs::remove_file(counts)?;
-            Ok(text.lines().find_map(|line| line.strip_prefix("summary: ")).context("no summary")?.trim().parse()?)
+            let counts: Vec<_> =
+                (0..members).map(|number| self.yard.file(&format!("cachegrind-{number}.out"))).collect();
+            let proxies = systems::under_cachegrind(&self.yard, program, behind, sections, &counts)?;
+            prepare(&proxies)?;
+            self.load_once(&proxies[0], &format!("{load} --conns 1 --operations {operations}"))?;
+            drop(proxies);
+            counts.iter().map(|file| take_count(file)).sum()
         };
         let more = (self.secs * OPERATIONS_A_SECOND).ceil() as u32;
         Ok((of_run(SHORT_RUN + more)? - of_run(SHORT_RUN)?) / f64::from(more))
     }
+}
+
+fn take_count(file: &Path) -> Result<f64> {
+    let text = fs::read_to_string(file).context("cachegrind's counts")?;
+    fs::remove_file(file)?;
+    Ok(text.lines().find_map(|line| line.strip_prefix("summary: ")).context("no summary")?.trim().parse()?)
 }

@@ -12,6 +12,7 @@ pub mod figure;
 mod guessing;
 mod instructions;
 mod logins;
+mod member_instructions;
 mod neighbours;
 mod relay;
 pub mod rounds;
@@ -74,6 +75,8 @@ pub enum Work {
     AccessLog,
     /// Several proxies as one.
     Cluster,
+    /// The instructions of a login and of a refusal at three members.
+    MemberInstructions,
     /// Octets that are passed on without being read.
     Relay,
 }
@@ -100,7 +103,7 @@ pub struct Settings {
     /// The clients of a storm.
     #[arg(long, default_value_t = 10_000)]
     pub storm_clients: u32,
-    /// The release build of an earlier bindproxy, with whose instructions `access-log` and `guessing` compare.
+    /// The release build of an earlier bindproxy, for the works that count instructions.
     #[arg(long)]
     pub baseline: Option<PathBuf>,
 }
@@ -167,6 +170,7 @@ pub fn run(settings: &Settings) -> Result<()> {
             Work::SearchCache => bench.search_cache(),
             Work::AccessLog => bench.access_log(baseline.as_deref()),
             Work::Cluster => bench.cluster(),
+            Work::MemberInstructions => bench.member_instructions(baseline.as_deref()),
             Work::Relay => bench.relay(),
         };
         if let Err(error) = measured {

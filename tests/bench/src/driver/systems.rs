@@ -55,11 +55,38 @@ pub fn bindproxy_with_one_worker(yard: &Yard, name: &'static str, behind: Behind
     start_bindproxy(yard, name, false, behind, sections, Command::new(program(yard)).args(["run", "--workers=1"]))
 }
 
-/// A proxy with one worker, whose instructions are in the file `counts` after its end.
-pub fn under_cachegrind(yard: &Yard, program: &Path, behind: Behind, sections: &str, counts: &Path) -> Result<Running> {
-    let mut command = Command::new("valgrind");
-    command.args(["--tool=cachegrind", "--cache-sim=no", &format!("--cachegrind-out-file={}", counts.display())]);
-    start_bindproxy(yard, "cachegrind", false, behind, sections, command.arg(program).args(["run", "--workers=1"]))
+/// Up to three proxies with one worker, whose instructions are in the files `counts` after their end. Several are a cluster.
+pub fn under_cachegrind(
+    yard: &Yard,
+    program: &Path,
+    behind: Behind,
+    sections: &str,
+    counts: &[PathBuf],
+) -> Result<Vec<Running>> {
+    let cluster = Cluster::new(&yard.file("cluster"), "bench/cluster", counts.len());
+    let start = |number: usize| {
+        let name = ["cachegrind", "second cachegrind", "third cachegrind"][number];
+        let membership = if counts.len() > 1 { cluster.member(number).sections("") } else { String::new() };
+        let mut command = Command::new("valgrind");
+        command.args([
+            "--tool=cachegrind",
+            "--cache-sim=no",
+            "--fair-sched=yes",
+            &format!("--cachegrind-out-file={}", counts[number].display()),
+        ]);
+        start_bindproxy(
+            yard,
+            name,
+            false,
+            behind,
+            &(membership + sections),
+            command.arg(program).args(["run", "--workers=1"]),
+        )
+    };
+    thread::scope(|scope| {
+        let starting: Vec<_> = (0..counts.len()).map(|number| scope.spawn(move || start(number))).collect();
+        starting.into_iter().map(|it| it.join().ok().context("the start of a proxy failed")?).collect()
+    })
 }
 
 /// The proxy that is measured.
