@@ -26,6 +26,27 @@ impl std::ops::Not for Filter {
 }
 
 impl Filter {
+    /// Returns the attributes that it tests.
+    pub fn attributes(&self) -> Vec<&str> {
+        use rasn_ldap::Filter as Part;
+        let mut attributes = Vec::new();
+        let mut parts = vec![&self.0];
+        while let Some(part) = parts.pop() {
+            match part {
+                Part::And(inner) | Part::Or(inner) => parts.extend(inner.iter()),
+                Part::Not(inner) => parts.push(inner),
+                Part::Present(attribute) => attributes.push(attribute.as_str()),
+                Part::EqualityMatch(it) | Part::ApproxMatch(it) | Part::GreaterOrEqual(it) | Part::LessOrEqual(it) => {
+                    attributes.push(it.attribute_desc.as_str());
+                }
+                Part::Substrings(it) => attributes.push(it.r#type.as_str()),
+                Part::ExtensibleMatch(it) => attributes.extend(it.r#type.as_ref().map(|name| name.as_str())),
+                _ => {}
+            }
+        }
+        attributes
+    }
+
     pub fn present(attribute: &str) -> Self {
         Self(rasn_ldap::Filter::Present(attribute.into()))
     }

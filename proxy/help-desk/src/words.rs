@@ -14,6 +14,8 @@ const DAY: u64 = 24 * HOUR;
 /// Enough for the DN of an ordinary account.
 const MAX_NAME_CHARACTERS: usize = 72;
 
+pub const MORE_MAY_BE_STOPPED: &str =
+    "Accounts that bindproxy has stopped after too many guesses may be missing here. Ask for a person by name.";
 pub const NOT_THE_CAUSE: &str = "Wrong passwords also come from here, but are not known to have caused the lock:";
 pub const NOBODY_IN_LIST: &str = "These are several names, and no account was found for them, or the directory could not be searched. Ask for one name at a time.";
 

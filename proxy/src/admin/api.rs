@@ -1,5 +1,7 @@
 //! The trait that provides the JSON API's answers.
 
+use std::net::IpAddr;
+
 use bindproxy_help_desk::api::{
     CheckReport, Explanation, FlushReport, FlushRequest, LockedAccounts, Offenders, Report, SprayReport, StatusReport,
     Unresolved,
@@ -8,6 +10,14 @@ use bindproxy_status::PodStatus;
 
 use crate::cluster::peers::Awaited;
 use crate::config::SearchRule;
+
+/// Who has asked for a flush.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Requester {
+    /// `None` unless they have signed in to the status page.
+    pub login: Option<String>,
+    pub address: IpAddr,
+}
 
 /// Provides the answers of the API. The methods run on the control thread and must not block. Those that concern the
 /// whole cluster ask the other members, with a time limit.
@@ -27,11 +37,11 @@ pub trait AdminApi: Send + Sync {
     fn explain(&self, who: String) -> Awaited<'_, Result<Explanation, Unresolved>>;
     /// Returns the passwords that have failed for many accounts, and the accounts that have one.
     fn sprays(&self) -> Awaited<'_, SprayReport>;
-    /// Returns the accounts that the directories have locked.
+    /// Returns the accounts that the directories have locked, and those that are stopped.
     fn locked(&self) -> Awaited<'_, LockedAccounts>;
     /// Forgets failed binds, here and at the other members. A name may be written as for [`Self::explain`], but not
-    /// in part. `by` is the person who asked, if they logged in.
-    fn flush(&self, request: FlushRequest, by: Option<String>) -> Awaited<'_, Result<FlushReport, Unresolved>>;
+    /// in part.
+    fn flush(&self, request: FlushRequest, by: Requester) -> Awaited<'_, Result<FlushReport, Unresolved>>;
     /// Connects to each upstream and relay target.
     fn check(&self) -> Awaited<'_, CheckReport>;
     /// Returns the counts of the last `days` days, today included, and the devices to work through.

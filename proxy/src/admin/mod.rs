@@ -18,7 +18,7 @@ pub mod search_explanation;
 
 use std::sync::Arc;
 
-pub use api::AdminApi;
+pub use api::{AdminApi, Requester};
 use arc_swap::ArcSwapOption;
 pub use connections::LAST_ANSWERS;
 

@@ -14,6 +14,7 @@ use bindproxy_help_desk::text;
 use bindproxy_help_desk::words::did_you_mean;
 use serde::Serialize;
 
+use super::api::Requester;
 use super::auth::{self, Local, Peer};
 use super::connections::Denied;
 use super::query::parameter;
@@ -263,7 +264,12 @@ async fn check(State(state): State<AdminState>, headers: HeaderMap) -> Response 
     (status, answer(&headers, &report, text::check)).into_response()
 }
 
-async fn flush(State(state): State<AdminState>, headers: HeaderMap, body: Result<Bytes, BytesRejection>) -> Response {
+async fn flush(
+    State(state): State<AdminState>,
+    Extension(Peer(peer)): Extension<Peer>,
+    headers: HeaderMap,
+    body: Result<Bytes, BytesRejection>,
+) -> Response {
     // Protects against cross-site request forgery. Any web page can make a browser POST `text/plain` or a form to
     // 127.0.0.1. For `application/json`, the browser first asks for permission (a CORS preflight), which we never give.
     let is_json = headers
@@ -285,7 +291,7 @@ async fn flush(State(state): State<AdminState>, headers: HeaderMap, body: Result
         Ok(request) => request,
         Err(fault) => return error(StatusCode::BAD_REQUEST, fault.to_string()),
     };
-    let report = match state.api.flush(request, None).await {
+    let report = match state.api.flush(request, Requester { login: None, address: peer.ip() }).await {
         Ok(report) => report,
         Err(reason) => return unresolved(&headers, reason),
     };

@@ -81,9 +81,10 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             let target = json!({ "name": login_of(name), "id": name });
             let message = "the proxies forgot the failed binds of this account";
             let mut value = change(milliseconds(*at), "failures-forgotten", target, message);
-            if let Some(by) = by {
-                value["bindproxy"] = json!({ "by": by });
+            if let Some(login) = &by.login {
+                value["bindproxy"] = json!({ "by": login });
             }
+            set_source(&mut value, reporter.place(by.address.into()));
             value
         }
     };

@@ -27,7 +27,6 @@ use self::event::{Event, Reporter};
 use self::output::COMPLAIN_EVERY;
 use self::writer::WriterHandle;
 use crate::admin::answers::Api;
-use crate::admin::api::AdminApi as _;
 use crate::config::{Audit, AuditFormat};
 use crate::gate::NewStop;
 use crate::log_throttle::LogThrottle;
@@ -101,7 +100,7 @@ impl Auditor {
         if !statistics.claim_lock_watch(self.api.node_name()).await {
             return Vec::new();
         }
-        let changes = statistics.note_locks(self.api.locked().await);
+        let changes = statistics.note_locks(self.api.locked_now().await);
         let at = self.now();
         let locked = changes.locked.into_iter().map(|account| Event::Locked { account: Box::new(account), at });
         locked.chain(changes.unlocked.into_iter().map(|person| Event::Unlocked { person, at })).collect()

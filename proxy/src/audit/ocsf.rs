@@ -99,9 +99,10 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             let name = name.as_deref().unwrap_or("*");
             set(&mut value, "user", json!({ "name": login_of(name), "uid": name }));
             set(&mut value, "message", json!("the proxies forgot the failed binds of this account"));
-            if let Some(by) = by {
-                set(&mut value, "actor", json!({ "user": { "name": by } }));
+            if let Some(login) = &by.login {
+                set(&mut value, "actor", json!({ "user": { "name": login } }));
             }
+            set_endpoint(&mut value, reporter.place(by.address.into()));
             value
         }
     };
@@ -137,6 +138,10 @@ fn set_origin(value: &mut Value, (address, name): (Option<String>, Option<String
     set(value, "auth_protocol_id", json!(OTHER));
     set(value, "auth_protocol", json!("LDAP simple bind"));
     set(value, "is_remote", json!(address.is_some()));
+    set_endpoint(value, (address, name));
+}
+
+fn set_endpoint(value: &mut Value, (address, name): (Option<String>, Option<String>)) {
     if let Some(address) = address {
         let mut endpoint = json!({ "ip": address });
         if let Some(name) = name {

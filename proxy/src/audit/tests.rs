@@ -17,11 +17,16 @@ use serde_json::Value;
 
 use super::event::{Event, Reporter};
 use super::{ecs, ocsf};
+use crate::admin::Requester;
 use crate::admin::answers::Flush;
 use crate::config;
 use crate::gate::NewStop;
 
 const NOW: Duration = Duration::from_secs(1_797_516_360);
+
+pub(super) fn requester(login: Option<&str>) -> Requester {
+    Requester { login: login.map(str::to_owned), address: Ipv4Addr::LOCALHOST.into() }
+}
 
 fn events() -> Vec<Event> {
     let attempted = |source: Source, forwarded| Attempted {
@@ -44,7 +49,7 @@ fn events() -> Vec<Event> {
     };
     let account = LockedAccount { person: person.clone(), sentence: "locked".to_owned(), ..LockedAccount::default() };
     let flush = |name: Option<&str>, by: Option<&str>| Event::Flushed {
-        flush: Flush { name: name.map(str::to_owned), by: by.map(str::to_owned) },
+        flush: Flush { name: name.map(str::to_owned), by: requester(by) },
         at: NOW,
     };
     let spray =
@@ -208,7 +213,7 @@ fn ecs_knows_every_field() {
 
 #[test]
 fn a_comma_in_a_dn_stays_in_the_user() {
-    let flush = Flush { name: Some("CN=Weber\\, Jonas,OU=Staff,DC=corp".to_owned()), by: None };
+    let flush = Flush { name: Some("CN=Weber\\, Jonas,OU=Staff,DC=corp".to_owned()), by: requester(None) };
     let (event, reporter) =
         (Event::Flushed { flush, at: NOW }, Reporter { node: "a", cluster: None, sources: &[], applications: &[] });
     assert_eq!(ocsf::line(&event, &reporter)["user"]["name"], "Weber, Jonas");

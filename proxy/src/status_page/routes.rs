@@ -20,6 +20,7 @@ use super::view::frame::{content_security_policy, document};
 use super::view::overview::{Overview, unknown};
 use super::view::{devices, forms, health, locked};
 use super::visitor::{Refused, Visitor, sign_out};
+use crate::admin::Requester;
 use crate::admin::auth::Peer;
 use crate::admin::connections::Denied;
 use crate::refusal::Denial;
@@ -180,14 +181,20 @@ struct Forget {
     token: String,
 }
 
-async fn forget(State(page): ThisPage, Extension(visitor): Extension<Visitor>, Form(form): Form<Forget>) -> Response {
+async fn forget(
+    State(page): ThisPage,
+    Extension(visitor): Extension<Visitor>,
+    Extension(Peer(peer)): Extension<Peer>,
+    Form(form): Form<Forget>,
+) -> Response {
     if visitor.role < Role::Flusher {
         return page.may_not_forget(&visitor);
     }
     if !visitor.has_sent(&form.token) {
         return page.refuse_form();
     }
-    let report = match page.api.flush(FlushRequest::Name(form.name.clone()), visitor.login.clone()).await {
+    let by = Requester { login: visitor.login.clone(), address: peer.ip() };
+    let report = match page.api.flush(FlushRequest::Name(form.name.clone()), by).await {
         Ok(report) => report,
         Err(unresolved) => {
             let (title, contents) = unknown(&form.name, &unresolved);

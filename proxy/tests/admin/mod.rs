@@ -163,7 +163,11 @@ impl AdminApi for BindCache {
         Box::pin(ready(LockedAccounts::default()))
     }
 
-    fn flush(&self, request: FlushRequest, _: Option<String>) -> Awaited<'_, Result<FlushReport, Unresolved>> {
+    fn flush(
+        &self,
+        request: FlushRequest,
+        _: bindproxy::admin::Requester,
+    ) -> Awaited<'_, Result<FlushReport, Unresolved>> {
         self.flushed.lock().push(request);
         let unreachable = self.unreachable.lock().clone();
         let acknowledged = vec!["corp-0".to_owned()];

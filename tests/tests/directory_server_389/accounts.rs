@@ -15,13 +15,10 @@ pub(crate) fn let_read(reader: &str) {
     }
 }
 
-/// Adds the advised rule above the accounts, and the right to their names.
+/// Adds the advised rule above the accounts.
 pub(crate) fn add_rule(directory: &DirectoryServer389, reader: &str) {
-    let rule = grant::rule(Kind::DirectoryServer389, reader);
-    let names = format!(
-        "(targetattr=\"mail || displayName\")(version 3.0; acl \"names\"; allow (read,search) userdn=\"ldap:///{reader}\";)"
-    );
-    directory.modify(PEOPLE, &[(Change::Add, "aci", &[rule.as_bytes(), names.as_bytes()])]);
+    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(reader));
+    directory.modify(PEOPLE, &[(Change::Add, "aci", &[rule.as_bytes()])]);
 }
 
 /// On a server of its own, because other tests add people whom everybody may read.
@@ -31,7 +28,7 @@ fn the_suggested_access_rule_is_needed_and_enough_to_read_accounts() {
     let reader = directory.add_user("poor-reader", "reader-password");
     let dn = directory.add_user("hidden", "right");
     let reading = Reading::start(directory, &reader, "reader-password");
-    let rule = grant::rule(Kind::DirectoryServer389, &reader);
+    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&reader));
     let (said, (status, output)) = (reading.explain(&dn), check(&reading.proxy));
     assert!(said["error"].as_str().expect("an error").contains(&rule), "{said}");
     assert!(status == Some(1) && output.contains(&rule), "{output}");
@@ -39,6 +36,8 @@ fn the_suggested_access_rule_is_needed_and_enough_to_read_accounts() {
     let (said, (status, output)) = (reading.explain(&dn), check(&reading.proxy));
     assert!(said["account"].is_object(), "{said}");
     assert_eq!(status, Some(0), "{output}");
+    directory.modify(&dn, &[(Change::Replace, "displayName", &[b"Hugo Brandt"])]);
+    assert!(reading.explain("Hugo Brandt")["account"].is_object());
 }
 
 /// A missing account is tried again, so a wrong password must not be taken for one.

@@ -1,6 +1,6 @@
 //! The first sentence of `explain` is true. The oracle is a direct bind with the right password.
 
-use bindproxy_tests::proxy::Proxy;
+use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::reading::ask;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::test_directory::TestDirectory;
@@ -98,4 +98,22 @@ fn the_owner_who_tries_a_locked_account_is_not_blamed() {
     (0..4).for_each(|_| assert_ne!(login(&reading.proxy.endpoint(), &dn, "right"), 0));
     let said = about_refused(directory, &reading.proxy, &dn);
     assert!(said.starts_with("told-owner is locked out") && !said.contains(", by "), "{said}");
+}
+
+#[test]
+fn without_directory_the_last_answer_is_told_until_the_next_login() {
+    let Some(directory) = crate::directory() else { return };
+    let directory: &dyn TestDirectory = directory;
+    let proxy = Configuration::in_front_of(&directory.endpoint()).start();
+    let dn = directory.add_user("last-answer", "right");
+    assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
+    directory.lock(&dn);
+    assert_ne!(login(&proxy.endpoint(), &dn, "right"), 0);
+    let (_, explained) = ask(&proxy, "last-answer");
+    assert!(explained["sentence"].to_string().contains(" ago, because the account was locked."), "{explained}");
+    assert!(!explained["nextSteps"].to_string().contains("try again"), "{explained}");
+
+    directory.unlock(&dn);
+    assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
+    assert!(sentence(&proxy, &dn).starts_with("It is not known if"));
 }

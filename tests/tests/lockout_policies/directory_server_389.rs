@@ -37,7 +37,7 @@ impl Setting {
         // The reader account's own entry does not show that accounts can be read, and this test may be the first.
         server.add_user(&format!("beside-{reader}"), "right");
         let setting = Self { server, reader: server.add_user(reader, PASSWORD), added: Vec::new(), _turn: turn };
-        setting.add_rule(PEOPLE, &grant::rule(Kind::DirectoryServer389, &setting.reader));
+        setting.add_rule(PEOPLE, &grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&setting.reader)));
         setting.add_rule("cn=config", &grant::configuration_rule(&setting.reader));
         Some(setting)
     }
@@ -176,7 +176,7 @@ fn an_account_as_dsidm_makes_it_is_read() {
     let base = "ou=staff,dc=example,dc=org";
     let (dn, mut admin) = (format!("uid=modern,{base}"), setting.server.admin());
     let reader = setting.server.add_user("staff-reader", PASSWORD);
-    let rule = grant::rule(Kind::DirectoryServer389, &reader);
+    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&reader));
     front::add(&mut admin, base, &[("objectClass", "organizationalUnit"), ("aci", &rule)]);
     let classes = ["nsPerson", "nsAccount", "nsOrgPerson"].map(|class| ("objectClass", class));
     let names = [("cn", "modern"), ("displayName", "Modern"), ("userPassword", "right")];

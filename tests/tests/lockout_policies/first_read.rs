@@ -43,7 +43,7 @@ fn a_mistyped_base_is_not_blamed_on_access_rules_alone() {
     let (status, output) = check_with("peple");
     assert_eq!(status, Some(1), "{output}");
     assert!(output.contains("directory.baseDNs is set, check that the accounts are below"), "{output}");
-    assert!(output.contains(&grant::rule(Kind::OpenLdap, "")), "{output}");
+    assert!(output.contains(&grant::rule(Kind::OpenLdap, &grant::Grantee::usual(""))), "{output}");
     let (status, output) = check_with("people");
     assert_eq!(status, Some(0), "{output}");
 }

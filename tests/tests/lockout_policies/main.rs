@@ -101,7 +101,7 @@ fn check_predicts_lockouts_from_the_policy_of_389_ds() {
         expect(directory, MANAGER, MANAGER_PASSWORD, expected);
     }
     let reader = directory.add_user("reader", "reader-password");
-    let rule = grant::rule(Kind::DirectoryServer389, &reader);
+    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&reader));
     directory.modify(PEOPLE, &[(Change::Add, "aci", &[rule.as_bytes()])]);
     expect(directory, &reader, "reader-password", UNREADABLE);
 }

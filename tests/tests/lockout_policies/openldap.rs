@@ -52,7 +52,7 @@ fn one_hidden_attribute_fails_the_check_and_is_never_called_safe() {
         assert_eq!(reading.access()["reason"], "NoRights");
         let (status, output) = check(&reading.proxy);
         assert!(status == Some(1) && output.contains(words), "{output}");
-        assert!(output.contains(&grant::rule(Kind::OpenLdap, &reader)), "{output}");
+        assert!(output.contains(&grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&reader))), "{output}");
         let account = &reading.explain(&dn)["account"];
         assert_eq!(account["failuresHidden"] == true, gap == "HiddenCounter", "{account}");
         assert_eq!(account["lockHidden"] == true, gap == "HiddenLock", "{account}");
@@ -80,7 +80,8 @@ fn the_access_rule_of_each_release_protects_and_passes_the_check() {
         reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
         let (status, output) = check(&reading.proxy);
         assert_eq!(status, Some(0), "{release}: {output}");
-        let warns = output.contains("hides which policy") && output.contains(&grant::rule(Kind::OpenLdap, &reader));
+        let warns = output.contains("hides which policy")
+            && output.contains(&grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&reader)));
         assert_eq!(warns, !attributes.contains("pwdPolicySubentry"), "{release}: {output}");
         // No rule shows which of the two policies is the default, so the strictest is assumed under each.
         assert!(output.contains("at such an account lasts 1440 min"), "{release}: {output}");

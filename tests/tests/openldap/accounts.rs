@@ -11,7 +11,7 @@ use crate::every_directory::first_contact::Contact;
 fn the_suggested_access_rule_is_enough_to_read_accounts() {
     let reader = Slapd::dn("reader");
     let closed = "to * by anonymous auth by * none".to_owned();
-    let rule = grant::rule(Kind::OpenLdap, &reader);
+    let rule = grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&reader));
     for (access, readable) in [(vec![closed.clone()], false), (vec![rule.clone(), closed], true)] {
         let Some(slapd) = Slapd::start(&Settings { access, ..Settings::default() }) else { return };
         slapd.add_user("reader", "reader-password");

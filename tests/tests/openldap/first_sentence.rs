@@ -46,7 +46,7 @@ fn explain_admits_that_it_cannot_see_a_lock_without_reading_accounts() {
 
 #[test]
 fn a_hidden_pwd_max_age_is_not_taken_for_a_password_that_never_expires() {
-    let rule = grant::rule(Kind::OpenLdap, &Slapd::dn("reader"));
+    let rule = grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&Slapd::dn("reader")));
     for (rule, expected) in
         [(rule.clone(), "has expired."), (rule.replace("pwdMaxAge,", ""), "in: the directory does not show pwdMaxAge.")]
     {

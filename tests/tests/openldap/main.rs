@@ -31,6 +31,7 @@ mod late_changes;
 mod late_reads;
 mod leavers;
 mod manual;
+mod misleading_answers;
 mod mistakes;
 mod not_poisoned;
 mod outage;

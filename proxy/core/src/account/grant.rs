@@ -1,11 +1,67 @@
 //! The access rules that let an account read the state of the others, ready to be copied.
 
+use bindproxy_codec::search::Filter;
+use bindproxy_config::{People, StatusPageLogin};
+
 use super::kind::Kind;
 use super::{directory_server_389, system_accounts};
 
-/// Returns what to do at the directory so that `reader` can read the state of accounts. Empty means anonymous.
-pub fn advice(kind: Kind, reader: &str) -> String {
-    let rule = rule(kind, reader);
+const OPENLDAP_ATTRIBUTES: &str = "entry,objectClass,entryUUID,pwdChangedTime,pwdFailureTime,pwdAccountLockedTime,pwdReset,\
+    pwdLockout,pwdMaxFailure,pwdFailureCountInterval,pwdLockoutDuration,pwdMaxAge,pwdMaxIdle,pwdPolicySubentry,\
+    pwdStartTime,pwdEndTime,pwdLastSuccess,pwdAccountTmpLockoutEnd,modifyTimestamp";
+
+/// The reader account, and what it needs besides the state of accounts.
+#[derive(Clone, Debug)]
+pub struct Grantee {
+    /// Empty means anonymous.
+    name: String,
+    /// Without them, `explain alice` finds nobody, and nobody can sign in to the status page.
+    attributes_of_people: Vec<String>,
+}
+
+impl Grantee {
+    pub fn anonymous(people: &People, login: Option<&StatusPageLogin>) -> Self {
+        let mut attributes = people.name_attributes.clone();
+        attributes.extend(["mail".to_owned(), people.display_name_attribute.clone()]);
+        let mut filters = vec![&people.filter];
+        if let Some(login) = login {
+            filters.push(&login.viewers);
+            filters.extend(&login.flushers);
+        }
+        for filter in filters.into_iter().filter_map(|text| Filter::parse(text).ok()) {
+            attributes.extend(filter.attributes().into_iter().map(str::to_owned));
+        }
+        Self { name: String::new(), attributes_of_people: attributes }
+    }
+
+    /// Returns the reader account of a configuration with the default `people` and no status page.
+    pub fn usual(name: &str) -> Self {
+        Self::anonymous(&People::default(), None).named(name)
+    }
+
+    #[must_use]
+    pub fn named(&self, name: &str) -> Self {
+        Self { name: name.to_owned(), ..self.clone() }
+    }
+
+    /// Adds the attributes of people to those of the state.
+    fn attributes<'a>(&'a self, kind: Kind, mut all: Vec<&'a str>) -> Vec<&'a str> {
+        for attribute in &self.attributes_of_people {
+            // It is among the defaults, and the others refuse a rule with an attribute that they do not know.
+            let is_foreign = kind != Kind::ActiveDirectory && attribute.eq_ignore_ascii_case("sAMAccountName");
+            if !is_foreign && !all.iter().any(|known| known.eq_ignore_ascii_case(attribute)) {
+                all.push(attribute);
+            }
+        }
+        all
+    }
+}
+
+/// Returns what to do at the directory so that the state of accounts can be read, and their owners be found.
+pub fn advice(kind: Kind, grantee: &Grantee) -> String {
+    let reader = &grantee.name;
+    let rule = rule(kind, grantee);
+    let of_people = grantee.attributes(kind, Vec::new()).join(", ");
     match kind {
         Kind::OpenLdap => {
             format!("load the overlay ppolicy, and put this rule before the others of the database (olcAccess): {rule}")
@@ -17,28 +73,31 @@ pub fn advice(kind: Kind, reader: &str) -> String {
                 "{product} shows accounts to no anonymous client: write directory.bindDN and directory.passwordFile"
             )
         }
-        Kind::FreeIpa => format!("make {reader} a member of the role that these commands create: {rule}"),
+        Kind::FreeIpa => format!(
+            "check that it can read {of_people} of the users, and make {reader} a member of the role that these commands create: {rule}"
+        ),
         Kind::ActiveDirectory => format!(
             "use port 389 or 636, because the global catalog does not have the state, and let the account read the \
-             others: {rule}"
+             others, also their {of_people}: {rule}"
         ),
     }
 }
 
-/// Returns what to do so that `reader` can read the policies. `is_default_missing` says that the default policy cannot
+/// Returns what to do so that the policies can be read. `is_default_missing` says that the default policy cannot
 /// be read either.
-pub fn policy_advice(kind: Kind, reader: &str, is_default_missing: bool) -> String {
+pub fn policy_advice(kind: Kind, grantee: &Grantee, is_default_missing: bool) -> String {
     const COVER: &str = "write the strictest such policy as lockoutPolicy, with coversHidden: true";
+    let reader = &grantee.name;
     match kind {
         Kind::DirectoryServer389 if is_default_missing => {
             format!("write lockoutPolicy, or add this to cn=config: aci: {}", configuration_rule(reader))
         }
-        _ if is_default_missing => format!("write lockoutPolicy, or {}", advice(kind, reader)),
+        _ if is_default_missing => format!("write lockoutPolicy, or {}", advice(kind, grantee)),
         Kind::ActiveDirectory => format!(
             "{COVER}, or let the account read the fine-grained password policies: dsacls \"CN=Password Settings \
              Container,CN=System,DOMAIN_DN\" /I:T /G \"{reader}:GR\""
         ),
-        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa => format!("{COVER}, or {}", advice(kind, reader)),
+        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa => format!("{COVER}, or {}", advice(kind, grantee)),
     }
 }
 
@@ -59,22 +118,22 @@ fn aci(attributes: &[&str], reader: &str) -> String {
 }
 
 /// Returns the rule in the directory's own language: the value of `olcAccess` or `aci`, or a command.
-pub fn rule(kind: Kind, reader: &str) -> String {
+pub fn rule(kind: Kind, grantee: &Grantee) -> String {
+    let reader = &grantee.name;
     match kind {
         Kind::OpenLdap => {
             let who = if reader.is_empty() { "anonymous".to_owned() } else { format!("dn.exact=\"{reader}\"") };
-            format!(
-                "to attrs=entry,objectClass,entryUUID,pwdChangedTime,pwdFailureTime,pwdAccountLockedTime,pwdReset,\
-                 pwdLockout,pwdMaxFailure,pwdFailureCountInterval,pwdLockoutDuration,pwdMaxAge,pwdMaxIdle,\
-                 pwdPolicySubentry,pwdStartTime,pwdEndTime,pwdLastSuccess,pwdAccountTmpLockoutEnd,modifyTimestamp \
-                 by {who} read by * break"
-            )
+            let attributes = grantee.attributes(kind, OPENLDAP_ATTRIBUTES.split(',').collect());
+            format!("to attrs={} by {who} read by * break", attributes.join(","))
         }
-        Kind::DirectoryServer389 => aci(
-            &[&["objectClass", "uid"], directory_server_389::STATE_ATTRIBUTES, directory_server_389::POLICY_ATTRIBUTES]
-                .concat(),
-            reader,
-        ),
+        Kind::DirectoryServer389 => {
+            let state = [
+                &["objectClass", "uid"],
+                directory_server_389::STATE_ATTRIBUTES,
+                directory_server_389::POLICY_ATTRIBUTES,
+            ];
+            aci(&grantee.attributes(kind, state.concat()), reader)
+        }
         Kind::FreeIpa => format!(
             "ipa privilege-add bindproxy; ipa privilege-add-permission bindproxy \
              --permissions='System: Read User Kerberos Login Attributes' \

@@ -7,6 +7,7 @@ pub mod events;
 mod failed;
 pub mod joint;
 pub mod lockouts;
+pub mod obstacles;
 pub mod offenders;
 mod password_counter;
 mod ranking;

@@ -128,7 +128,7 @@ impl Offenders {
     /// Copies the pairs that are wanted, in no order.
     pub fn list(&self, is_wanted: impl Fn(&Offender) -> bool, now: Tick) -> Ranking {
         let pairs = self.pairs.iter().map(|pair| &pair.offender).filter(|pair| is_wanted(pair)).cloned().collect();
-        Ranking { pairs, unlisted: self.unlisted(now), truncated: false, forgotten_until: self.forgotten_until }
+        Ranking { pairs, unlisted: self.unlisted(now), forgotten_until: self.forgotten_until, ..Ranking::default() }
     }
 
     /// Returns the binds that are due for an audit event: a pair's first ones at once, the others once in an `interval`.

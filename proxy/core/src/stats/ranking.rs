@@ -40,6 +40,8 @@ pub struct Ranking {
     pub unlisted: u64,
     /// Whether there are more pairs than were requested.
     pub truncated: bool,
+    /// The most failures of one of those, active or not.
+    pub most_left_out: u64,
     /// The latest bind that the tables have lost. They have every bind after it.
     pub forgotten_until: Option<Tick>,
 }
@@ -48,10 +50,11 @@ impl Ranking {
     /// Adds the pairs of other names.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
-        let Self { pairs, unlisted, truncated, forgotten_until } = other;
+        let Self { pairs, unlisted, truncated, most_left_out, forgotten_until } = other;
         self.pairs.extend(pairs);
         self.unlisted = self.unlisted.max(unlisted);
         self.truncated |= truncated;
+        self.most_left_out = self.most_left_out.max(most_left_out);
         self.forgotten_until = self.forgotten_until.max(forgotten_until);
         self
     }
@@ -67,6 +70,8 @@ impl Ranking {
         };
         if self.pairs.len() > limit {
             self.pairs.select_nth_unstable_by_key(limit, rank);
+            self.most_left_out =
+                self.pairs[limit..].iter().map(|pair| pair.failures).fold(self.most_left_out, u64::max);
             let cut = self.pairs.drain(limit..).filter(is_active);
             self.unlisted = cut.map(|pair| pair.failures).fold(self.unlisted, u64::max);
             self.truncated = true;

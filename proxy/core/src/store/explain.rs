@@ -43,7 +43,7 @@ impl Explanation {
                 None => self.entries.push(entry),
             }
         }
-        self.last_good = self.last_good.or(last_good);
+        self.last_good = self.last_good.into_iter().chain(last_good).min();
         self.in_flight += in_flight;
         self
     }

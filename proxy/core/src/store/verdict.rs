@@ -246,7 +246,7 @@ impl Verdict {
     }
 
     /// Returns true if the answer says that the account's password has expired.
-    pub(crate) fn tells_of_expiry(&self) -> bool {
+    pub fn tells_of_expiry(&self) -> bool {
         self.password_expired_control || self.has_no_grace_login()
     }
 }

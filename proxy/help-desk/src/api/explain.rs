@@ -40,6 +40,12 @@ pub struct Explanation {
     /// The finding as a sentence.
     #[serde(default)]
     pub sentence: String,
+    /// The beginning of the long sentence about a stop, which goes on with its time.
+    #[serde(skip)]
+    pub headline: Option<String>,
+    /// The time since the last login, while its password is known as good.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_login_seconds_ago: Option<u64>,
     /// The bind names that were looked up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bind_names: Vec<String>,
@@ -115,6 +121,20 @@ pub struct LockedAccounts {
     /// The reason why locked accounts are not known. Missing if a directory told them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// The accounts that the proxies refuse after too many guesses, whether or not the directory has locked them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stopped: Vec<StoppedAccount>,
+    /// True if `stopped` may be incomplete.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub more_stopped: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct StoppedAccount {
+    pub person: Person,
+    pub stop: StopReport,
+    pub sentence: String,
 }
 
 /// An account that no password opens now.

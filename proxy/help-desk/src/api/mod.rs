@@ -21,7 +21,8 @@ pub use check::{CheckFinding, CheckReport, CheckResult};
 pub use cluster::{ClusterReport, MemberReport, MemberStanding};
 pub use elsewhere::{Elsewhere, Place};
 pub use explain::{
-    ExplainedEntry, Explanation, Finding, LockedAccount, LockedAccounts, NodeEntry, NodeExplanation, People, Unresolved,
+    ExplainedEntry, Explanation, Finding, LockedAccount, LockedAccounts, NodeEntry, NodeExplanation, People,
+    StoppedAccount, Unresolved,
 };
 pub use flush::{FlushReport, FlushRequest};
 pub use mode::{Mode, ModeReport};

@@ -199,7 +199,13 @@ impl Offender {
     /// held back with her right password, while her phone repeats an old one.
     pub fn guesses(&self) -> bool {
         let has_repeated = self.certain_failures() > u64::from(self.passwords);
-        self.other_passwords() > FEW_PASSWORDS + u32::from(has_repeated)
+        if has_repeated {
+            return self.other_passwords() > FEW_PASSWORDS + 1;
+        }
+        // Her typing errors add up from day to day.
+        let span = self.first_seen_seconds_ago.saturating_sub(self.last_seen_seconds_ago);
+        let over_time = (span / SECONDS_PER_TYPING_ERROR).min(MAX_TYPING_ERRORS);
+        u64::from(self.other_passwords()) > u64::from(FEW_PASSWORDS) + over_time
     }
 
     pub fn has_old_password(&self) -> bool {
@@ -209,6 +215,8 @@ impl Offender {
 
 /// One person may mistype twice, and her devices may have two old passwords. More than this are guesses.
 pub(crate) const FEW_PASSWORDS: u32 = 2;
+const SECONDS_PER_TYPING_ERROR: u64 = 12 * 3600;
+const MAX_TYPING_ERRORS: u64 = 14;
 
 /// The answer to `/api/v1/offenders`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -219,10 +227,20 @@ pub struct Offenders {
     /// True if there are more offenders than listed.
     #[serde(default)]
     pub truncated: bool,
+    /// True if those have failed too rarely to be devices.
+    #[serde(skip)]
+    pub lacks_only_typing_errors: bool,
     /// Node names of the members whose counts are included.
     #[serde(default)]
     pub answered: Vec<String>,
     /// Node names of the members that did not answer.
     #[serde(default)]
     pub missing: Vec<String>,
+}
+
+impl Offenders {
+    /// Returns true if the list was cut before all old passwords and guesses were in it.
+    pub fn may_lack_devices(&self) -> bool {
+        self.truncated && !self.lacks_only_typing_errors
+    }
 }

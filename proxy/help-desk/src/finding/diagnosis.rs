@@ -1,11 +1,15 @@
 //! Draws the conclusion from the evidence.
 
 use std::cmp::Reverse;
+use std::time::Duration;
+
+use bindproxy_core::stats::obstacles::Obstacle;
 
 use super::account::{Account, Protection};
 use super::cause::{Cause, Seen};
 use super::external_failures::ExternalFailures;
 use super::failures::Failures;
+use super::last_answer::LastAnswer;
 use crate::api::{AccountReport, Finding, HeldBack, Offender, Refusals, Remedy};
 
 /// Why somebody can or cannot log in, with the evidence for it.
@@ -19,6 +23,8 @@ pub struct Diagnosis<'a> {
     /// Set if failures seem to have come another way.
     pub(super) external: Option<ExternalFailures<'a>>,
     pub(super) may_lack_repeats: bool,
+    /// Set only if no server has shown the account.
+    pub(super) last_answer: Option<LastAnswer>,
 }
 
 #[derive(Clone, Debug)]
@@ -112,6 +118,7 @@ impl<'a> Diagnosis<'a> {
             refusals: account.refusals(),
             external,
             may_lack_repeats: failed.may_lack_repeats(),
+            last_answer: None,
         }
     }
 
@@ -129,6 +136,17 @@ impl<'a> Diagnosis<'a> {
     #[must_use]
     pub fn with_lost_repeats(self) -> Self {
         Self { may_lack_repeats: true, ..self }
+    }
+
+    /// Adds what the directory has answered to a bind since the last login. A read of the account knows better.
+    #[must_use]
+    pub fn after_answer(self, obstacle: Obstacle, age: Duration) -> Self {
+        match self.case {
+            Case::Unknown(unknown, _) if unknown.lacks_account() => {
+                Self { last_answer: LastAnswer::of(obstacle, age), ..self }
+            }
+            _ => self,
+        }
     }
 
     /// Returns all devices, with a mark on those that have caused the lock.

@@ -10,6 +10,7 @@ mod elsewhere;
 mod external_failures;
 mod failures;
 mod history;
+mod last_answer;
 mod repeats;
 mod right_after_all;
 mod sentence;

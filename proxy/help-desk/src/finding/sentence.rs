@@ -47,8 +47,14 @@ impl Diagnosis<'_> {
                 format!("{who} can log in. No old password is known, but {}.", self.failed.coverage.gap())
             }
             Case::Open(seen) => open_account(who, seen) + &self.shadow_warning(seen),
-            Case::Unknown(unknown, seen) => unknown_account(*unknown, who, seen) + &self.shadow_warning(seen),
-            Case::HeldBack { passwords, seen: _ } => {
+            Case::Unknown(unknown, seen) => {
+                let present = unknown_account(*unknown, who, seen) + &self.shadow_warning(seen);
+                match self.last_answer {
+                    Some(answer) => format!("{} {present}", answer.sentence(who)),
+                    None => present,
+                }
+            }
+            Case::HeldBack { passwords, seen } => {
                 let after = format!("after {}, bindproxy holds back", counted(self.refusals.spent.into(), "failure"));
                 let unknown = match self.account {
                     Account::Missing => " No account has this name, but a root DN needs none.",
@@ -68,7 +74,8 @@ impl Diagnosis<'_> {
                         )
                     }
                 };
-                sentence + unknown
+                let guesses = if matches!(seen, Seen::Guesses) { " Somebody guesses at the password." } else { "" };
+                sentence + guesses + unknown
             }
             Case::StaleHeldBack(_) => format!(
                 "{who} may not be able to log in: after {}, bindproxy holds back a password from before the last change, \
@@ -165,9 +172,16 @@ impl Diagnosis<'_> {
             }
             Case::Open(Seen::Nothing(_)) if self.external.is_some() => Vec::new(),
             Case::Open(seen) => about(seen, who),
-            Case::Unknown(_, seen) => {
-                [one("Look at the account in the directory, and unlock it if it is locked."), about(seen, who)].concat()
-            }
+            Case::Unknown(_, seen) => match (self.last_answer, seen) {
+                (None, _) => {
+                    [one("Look at the account in the directory, and unlock it if it is locked."), about(seen, who)]
+                        .concat()
+                }
+                (Some(answer), Seen::Few(_) | Seen::Nothing(_)) => vec![answer.step()],
+                (Some(answer), Seen::Guesses | Seen::OldPassword(_)) => {
+                    [vec![answer.step()], about(seen, who)].concat()
+                }
+            },
             Case::HeldBack { passwords, seen, .. } => {
                 let wait = match passwords {
                     HeldBack::Unproven if self.refusals.unknown == Some(Remedy::ResetCount) => format!(

@@ -5,29 +5,58 @@ use std::net::Ipv6Addr;
 use super::diagnosis::{Case, Diagnosis};
 use super::sentence::{FLUSH, MAX_STEPS, for_and_until};
 use crate::api::{HeldBack, StopReport, StoppedSource};
-use crate::words::number;
+use crate::words::{number, shortened};
 
 /// The most sources that a sentence names.
 const MAX_NAMED: usize = 3;
+
+impl StopReport {
+    pub fn sentence(&self, who: &str) -> String {
+        let time = for_and_until(self.remaining_seconds, &self.until);
+        let how = if self.all_sources { "were tried" } else { "came from there" };
+        format!("{} {time}, because too many different passwords {how}.", self.headline(who))
+    }
+
+    /// Says where the account is stopped, as in `through Webmail`.
+    pub fn place(&self) -> String {
+        if self.all_sources {
+            return "at any application that uses bindproxy".to_owned();
+        }
+        let mut names: Vec<String> = self.sources.iter().take(MAX_NAMED).map(name).collect();
+        if self.sources.len() > MAX_NAMED {
+            names.push(format!("{} more", number((self.sources.len() - MAX_NAMED) as u64)));
+        }
+        format!("through {}", names.join(" or "))
+    }
+
+    fn headline(&self, who: &str) -> String {
+        let cannot = if self.except_at.is_empty() { "cannot" } else { "may not be able to" };
+        format!("{} {cannot} log in {}", shortened(who), self.place())
+    }
+}
 
 impl Diagnosis<'_> {
     /// Says where the right password is refused, and what holds everywhere else.
     pub(super) fn sentence_of_stop(&self, stop: &StopReport, who: &str) -> String {
         let time = for_and_until(stop.remaining_seconds, &stop.until);
-        let place = place(stop);
+        let place = stop.place();
         if self.is_refused_by_directory() {
             let obstacle = self.sentence_of_case(who);
             return format!(
                 "{obstacle} Besides, after too many guesses, bindproxy refuses every password {place} {time}."
             );
         }
-        let cannot = if stop.except_at.is_empty() { "cannot" } else { "may not be able to" };
-        let stopped = format!("{who} {cannot} log in {place} {time}, because too many different passwords");
+        let stopped = stop.sentence(who);
         if stop.all_sources {
-            format!("{stopped} were tried. Logins that do not pass bindproxy are not affected.")
+            format!("{stopped} Logins that do not pass bindproxy are not affected.")
         } else {
-            format!("{stopped} came from there. {}", self.other_applications(stop, who))
+            format!("{stopped} {}", self.other_applications(stop, who))
         }
+    }
+
+    /// Returns the beginning of the sentence, if that is about a stop.
+    pub fn headline(&self, who: &str) -> Option<String> {
+        self.account.stop().filter(|_| !self.is_refused_by_directory()).map(|stop| stop.headline(who))
     }
 
     fn other_applications(&self, stop: &StopReport, who: &str) -> String {
@@ -71,17 +100,6 @@ impl Diagnosis<'_> {
         }
         steps
     }
-}
-
-fn place(stop: &StopReport) -> String {
-    if stop.all_sources {
-        return "at any application that uses bindproxy".to_owned();
-    }
-    let mut names: Vec<String> = stop.sources.iter().take(MAX_NAMED).map(name).collect();
-    if stop.sources.len() > MAX_NAMED {
-        names.push(format!("{} more", number((stop.sources.len() - MAX_NAMED) as u64)));
-    }
-    format!("through {}", names.join(" or "))
 }
 
 fn name(StoppedSource { source, source_name, is_application, hint: _ }: &StoppedSource) -> String {

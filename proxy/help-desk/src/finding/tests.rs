@@ -166,6 +166,19 @@ fn a_record_that_is_younger_than_a_wrong_password_proves_nothing() {
 }
 
 #[test]
+fn nobody_is_told_to_unlock_an_account_that_was_disabled_or_had_expired() {
+    use bindproxy_core::stats::obstacles::Obstacle;
+    let failed = failed(&[Offender { barred: 1, ..device(0, 1, 1) }], &[]);
+    for obstacle in [Obstacle::Disabled, Obstacle::AccountExpired, Obstacle::PasswordExpired] {
+        let diagnosis =
+            Diagnosis::of(&Account::NotConfigured, &failed).after_answer(obstacle, Duration::from_secs(120));
+        assert!(diagnosis.sentence("Alice").starts_with("The directory refused Alice 2 minutes ago, because the "));
+        let steps = diagnosis.next_steps("Alice", &[]).concat();
+        assert!(!steps.contains("unlock") && !steps.contains("try again"), "{steps}");
+    }
+}
+
+#[test]
 fn the_cause_of_a_lock() {
     const GUESSES: &str = ", by different passwords.";
     const OLD: &str = ", by a device with an old password.";

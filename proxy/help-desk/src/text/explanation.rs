@@ -113,6 +113,12 @@ fn account_state(account: &AccountReport) -> String {
     parts.join(", ")
 }
 
+/// Where the account is read, its state decides how long a password is refused, and the TTL would mislead.
+fn remaining(explanation: &Explanation, seconds: u64) -> String {
+    let is_read = explanation.directories.iter().any(|directory| directory.account.is_some());
+    if is_read { "-".to_owned() } else { age(seconds) }
+}
+
 fn explained_entries(explanation: &Explanation) -> String {
     let has_several_names = explanation.entries.windows(2).any(|pair| pair[0].short_hash != pair[1].short_hash);
     let rows: Vec<_> = (1..)
@@ -124,7 +130,7 @@ fn explained_entries(explanation: &Explanation) -> String {
                     None => number.to_string(),
                 },
                 age(entry.age_seconds),
-                age(entry.remaining_seconds),
+                remaining(explanation, entry.remaining_seconds),
                 entry.failures.to_string(),
                 entry.hits.to_string(),
                 entry.result_code.to_string(),
@@ -163,7 +169,12 @@ fn explained_members(explanation: &Explanation) -> String {
         }
         rows.extend(node.entries.iter().map(|entry| {
             let number = entry.entry.saturating_add(1).to_string();
-            row([number, age(entry.remaining_seconds), entry.failures.to_string(), entry.hits.to_string()])
+            row([
+                number,
+                remaining(explanation, entry.remaining_seconds),
+                entry.failures.to_string(),
+                entry.hits.to_string(),
+            ])
         }));
     }
     table(

@@ -123,6 +123,7 @@ mod tests {
             Offender { nodes: vec!["corp-0".to_owned(), "corp-1".to_owned()], overcount: 3, ..offender("a", 12) };
         let text = offenders(&Offenders {
             offenders: vec![seen],
+            lacks_only_typing_errors: false,
             truncated: true,
             answered: vec!["corp-0".to_owned(), "corp-1".to_owned()],
             missing: vec!["corp-2".to_owned()],
@@ -215,6 +216,7 @@ mod tests {
             ..Explanation::default()
         });
         let offending = offenders(&Offenders {
+            lacks_only_typing_errors: false,
             offenders: vec![Offender { nodes: vec![evil.to_owned()], ..offender(evil, 5) }],
             missing: vec![evil.to_owned()],
             answered: vec![evil.to_owned()],

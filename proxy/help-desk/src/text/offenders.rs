@@ -11,7 +11,7 @@ const COLUMNS: [&str; 8] =
     ["PERSON", "COMES FROM", "LISTENER", ">REFUSED HERE", ">FORWARDED", ">PASSWORDS", ">FIRST SEEN", ">LAST SEEN"];
 
 pub fn offenders(report: &Offenders) -> String {
-    let Offenders { offenders, truncated, answered, missing } = report;
+    let Offenders { offenders, truncated, answered, missing, .. } = report;
     let offenders = &Offender::by_account(offenders);
     let mut text = if offenders.is_empty() && !truncated {
         "No device keeps sending a wrong password.\n".to_owned()
@@ -24,6 +24,31 @@ pub fn offenders(report: &Offenders) -> String {
         text.push_str("There are more: --limit shows up to 1000.\n");
     }
     text.push_str(&without(missing));
+    text
+}
+
+/// Formats the devices of a report, without the typing errors.
+pub(super) fn devices_to_mend(all: &Offenders) -> String {
+    let mut devices = Vec::new();
+    for sender in Origin::by_password(&all.offenders) {
+        let total = sender.total();
+        if sender.repeats() || sender.guesses() || total.held_back > 0 || total.barred > 0 {
+            devices.extend(sender.entries().iter().copied().cloned());
+        }
+    }
+    devices.sort_by_key(Offender::rank);
+    let has_typing_errors = devices.len() < all.offenders.len();
+    let mut text = if devices.is_empty() && all.may_lack_devices() {
+        without(&all.missing)
+    } else {
+        let listed = Offenders { answered: all.answered.clone(), missing: all.missing.clone(), ..Offenders::default() };
+        offenders(&Offenders { offenders: devices, ..listed })
+    };
+    if all.may_lack_devices() {
+        text.push_str("There are more: `explain` has all devices of a person.\n");
+    } else if has_typing_errors {
+        text.push_str("Typing errors are left out: `offenders` lists them too.\n");
+    }
     text
 }
 

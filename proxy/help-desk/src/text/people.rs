@@ -6,7 +6,7 @@ use bindproxy_terminal::{safe, whole};
 
 use super::layout::table;
 use crate::api::{LockedAccounts, Offender, People, Person};
-use crate::words::{NOBODY_IN_LIST, locks_may_be_missing};
+use crate::words::{MORE_MAY_BE_STOPPED, NOBODY_IN_LIST, locks_may_be_missing};
 
 /// Formats the people who match a part of a name, or are in a pasted list.
 pub fn people(found: &People) -> String {
@@ -33,14 +33,16 @@ pub fn people(found: &People) -> String {
 }
 
 pub fn locked(report: &LockedAccounts) -> String {
-    let LockedAccounts { accounts, truncated, truncated_by, error } = report;
-    if let Some(error) = error {
-        return format!("Not known: {}.\n", safe(error));
-    }
-    if accounts.is_empty() && !truncated {
-        return "Nobody is locked out.\n".to_owned();
-    }
+    let LockedAccounts { accounts, truncated, truncated_by, error, stopped, more_stopped } = report;
     let mut text = String::new();
+    if let Some(error) = error {
+        let _ = writeln!(text, "Not known: {}.", safe(error));
+    } else if accounts.is_empty() && stopped.is_empty() && !truncated {
+        text.push_str("Nobody is locked out.\n");
+    }
+    for account in stopped {
+        let _ = writeln!(text, "{}", whole(&account.sentence));
+    }
     for account in accounts {
         let _ = writeln!(text, "{}", whole(&account.sentence));
         for device in &account.causes() {
@@ -49,6 +51,9 @@ pub fn locked(report: &LockedAccounts) -> String {
     }
     if *truncated {
         let _ = writeln!(text, "{}", whole(&locks_may_be_missing(truncated_by.as_deref())));
+    }
+    if *more_stopped {
+        let _ = writeln!(text, "{MORE_MAY_BE_STOPPED}");
     }
     text
 }

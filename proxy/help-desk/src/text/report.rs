@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use bindproxy_terminal::{safe, whole};
 
 use super::layout::table;
-use super::offenders::{offenders, with_held_back};
+use super::offenders::{devices_to_mend, with_held_back};
 use crate::api::{DayReport, Offender, Offenders, Report, ShadowReport};
 use crate::words::{counted, number};
 
@@ -41,7 +41,7 @@ pub fn report(report: &Report) -> String {
     if let Some(since) = counted_since {
         let _ = writeln!(text, "Counted since {}; earlier days are missing or incomplete.", safe(since));
     }
-    text + "\n" + &offenders(devices)
+    text + "\n" + &devices_to_mend(devices)
 }
 
 fn shadow_summary(shadow: &ShadowReport) -> String {
@@ -94,7 +94,7 @@ pub fn csv(report: &Report) -> String {
         ];
         let _ = write!(text, "{},{}\r\n", texts.join(","), numbers.map(|number| number.to_string()).join(","));
     }
-    let Offenders { offenders, truncated, answered: _, missing } = &report.devices;
+    let Offenders { offenders, truncated, missing, .. } = &report.devices;
     let more =
         format!("There are more devices: these are the {} with the most failed binds.", number(offenders.len() as u64));
     let silent = format!("Did not answer: {}.", missing.join(", "));
@@ -142,6 +142,24 @@ mod tests {
     #[test]
     fn beyond_the_size_of_a_table_the_lockouts_are_a_lower_bound() {
         assert_eq!(report(&Report { at_least: true, ..sample_report() }).matches(" at least 3\n").count(), 3);
+    }
+
+    #[test]
+    fn typing_errors_are_no_devices() {
+        let sender = |name: &str, passwords, hours: u64| Offender {
+            name: name.to_owned(),
+            forwarded: 3,
+            passwords,
+            first_seen_seconds_ago: hours * 3600,
+            ..Offender::default()
+        };
+        let offenders = vec![sender("typist", 3, 20), sender("guesser", 3, 1), sender("phone", 1, 20)];
+        let devices = Offenders { offenders, truncated: true, lacks_only_typing_errors: true, ..Offenders::default() };
+        let text = report(&Report { devices, ..sample_report() });
+        assert_eq!(
+            ["typist", "guesser", "phone", "There are more"].map(|it| text.contains(it)),
+            [false, true, true, false]
+        );
     }
 
     #[test]

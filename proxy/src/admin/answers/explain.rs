@@ -62,7 +62,7 @@ impl Api {
             self.records(&sought),
             self.spray_refusal(keys)
         );
-        let Recorded { mut devices, coverage, has_overflowed } =
+        let Recorded { mut devices, coverage, has_overflowed, last_obstacle } =
             records.pop().ok_or(Unresolved::Nobody { similar: Vec::new() })?;
         self.describe(&mut devices).await;
         for device in &mut devices {
@@ -107,6 +107,11 @@ impl Api {
         // Shadow mode answers nothing from the cache, so only the table of devices knows that a password has come again.
         if has_overflowed && shadow_listeners(&self.settings.load().config).next().is_some() {
             diagnosis = diagnosis.with_lost_repeats();
+        }
+        if let Some((obstacle, age)) = last_obstacle
+            && merge_explain::last_login(&answers.views).is_none_or(|login| age < login)
+        {
+            diagnosis = diagnosis.after_answer(obstacle, age);
         }
         if spray_refusal.is_some_and(is_latest) {
             diagnosis = diagnosis.after_spray_refusal();
@@ -167,7 +172,7 @@ impl Api {
         Ok(concluded(merged, &name, &Diagnosis::of(&account, &failures), &failures, &[]))
     }
 
-    pub(super) async fn locked_now(&self) -> LockedAccounts {
+    pub(crate) async fn locked_now(&self) -> LockedAccounts {
         let lookup = self.directory_lookup();
         let Locked { accounts: found, upstream, truncated, cut_by } = match accounts::locked(&lookup).await {
             Ok(found) => found,
@@ -181,7 +186,7 @@ impl Api {
         let mut accounts = Vec::with_capacity(found.len());
         for ((LockedEntry { person, names: _, state }, sought), recorded) in found.into_iter().zip(sought).zip(records)
         {
-            let Recorded { mut devices, coverage, has_overflowed: _ } = recorded;
+            let Recorded { mut devices, coverage, .. } = recorded;
             self.describe(&mut devices).await;
             // Every member has all wrong passwords, so the others are not asked for them.
             let cached = self.cached(NameQuery::Keys(&sought.keys));
@@ -198,7 +203,12 @@ impl Api {
                 (diagnosis.finding(), diagnosis.sentence(person.name()), diagnosis.cause());
             accounts.push(LockedAccount { person, account, finding, sentence, cause, devices: diagnosis.devices() });
         }
-        LockedAccounts { accounts, truncated, truncated_by: cut_by.map(|limit| limit.to_string()), error: None }
+        LockedAccounts {
+            accounts,
+            truncated,
+            truncated_by: cut_by.map(|limit| limit.to_string()),
+            ..LockedAccounts::default()
+        }
     }
 
     fn cached(&self, query: NameQuery<'_>) -> Option<bind::Explanation> {
@@ -211,7 +221,12 @@ impl Api {
         History::of(&record, gate.time().now())
     }
 
-    fn account_report(&self, state: &AccountState, server: &str, last_login: Option<Duration>) -> AccountReport {
+    pub(super) fn account_report(
+        &self,
+        state: &AccountState,
+        server: &str,
+        last_login: Option<Duration>,
+    ) -> AccountReport {
         let basis = self.basis_of_account(state, server);
         let judge = self.judge(&basis, last_login);
         let mut report = AccountReport::of(state, judge.as_ref().map(Protection::of).unwrap_or_default());
@@ -282,6 +297,7 @@ fn concluded(
         finding: diagnosis.finding(),
         can_log_in: diagnosis.can_log_in(),
         sentence: diagnosis.sentence(who),
+        headline: diagnosis.headline(who),
         next_steps: diagnosis.next_steps(who, places),
         note: diagnosis.note(),
         stop: diagnosis.account.stop().cloned(),

@@ -14,6 +14,7 @@ use super::pasted::Pasted;
 use super::query::{self, FlushShortReply, Query};
 use super::subject::{Fit, Subject};
 use super::{Answers, Api};
+use crate::admin::api::Requester;
 use crate::worker::Shared;
 use crate::worker::settings::await_purge;
 
@@ -29,8 +30,7 @@ const MAX_PENDING_FLUSHES: usize = 1000;
 pub struct Flush {
     /// As in the request; `None` for all names.
     pub name: Option<String>,
-    /// The person who asked, if they logged in.
-    pub by: Option<String>,
+    pub by: Requester,
 }
 
 impl Api {
@@ -39,14 +39,14 @@ impl Api {
         std::mem::take(&mut self.flushes.lock())
     }
 
-    fn note_flush(&self, name: Option<String>, by: Option<String>) {
+    fn note_flush(&self, name: Option<String>, by: Requester) {
         let mut flushes = self.flushes.lock();
         if flushes.len() < MAX_PENDING_FLUSHES {
             flushes.push_back(Flush { name, by });
         }
     }
 
-    pub(super) async fn flush_all(&self, request: FlushRequest, by: Option<String>) -> Result<FlushReport, Unresolved> {
+    pub(super) async fn flush_all(&self, request: FlushRequest, by: Requester) -> Result<FlushReport, Unresolved> {
         let who = match &request {
             FlushRequest::All => None,
             FlushRequest::Name(raw) => Some(Pasted::new(raw)),

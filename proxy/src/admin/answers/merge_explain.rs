@@ -1,6 +1,7 @@
 //! Merges what the members know about a name, and encodes one member's view for the others.
 
 use std::collections::HashMap;
+use std::time::Duration;
 
 use bindproxy_core::account::PasswordVersion;
 use bindproxy_core::decision::judge::{CachedAttempt, NextTry};
@@ -34,6 +35,9 @@ pub(super) struct View {
     /// Releases up to 0.4.0 do not send it. They stop only addresses.
     #[serde(default)]
     can_stop_applications: bool,
+    /// Repeated logins are not gossiped, so the members differ. Releases up to 0.5.0 do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    last_login_milliseconds_ago: Option<u64>,
 }
 
 /// One remembered failed bind in a member's view.
@@ -72,6 +76,7 @@ impl View {
         entries.truncate(MAX_ENTRIES);
         Self {
             known_good: last_good.is_some(),
+            last_login_milliseconds_ago: last_good.map(query::milliseconds),
             in_flight: *in_flight > 0,
             entries,
             truncated,
@@ -92,7 +97,7 @@ impl View {
     }
 
     fn is_empty(&self) -> bool {
-        let Self { known_good, in_flight, entries, truncated: _, can_stop_sources: _, can_stop_applications: _ } = self;
+        let Self { known_good, in_flight, entries, .. } = self;
         !known_good && !in_flight && entries.is_empty()
     }
 }
@@ -188,6 +193,7 @@ pub(super) fn merged(
         name: name.to_owned(),
         short_hash: ShortHash(short).to_string(),
         known_good: views.iter().any(|(_, view)| view.known_good),
+        last_login_seconds_ago: last_login(views).map(|age| age.as_secs()),
         in_flight: views.iter().any(|(_, view)| view.in_flight),
         entries,
         truncated,
@@ -196,6 +202,11 @@ pub(super) fn merged(
         missing: missing.clone(),
         ..Explanation::default()
     }
+}
+
+/// Returns the time since the last login at any member.
+pub(super) fn last_login(views: &[(String, View)]) -> Option<Duration> {
+    views.iter().filter_map(|(_, view)| view.last_login_milliseconds_ago).min().map(Duration::from_millis)
 }
 
 /// Returns whether any member that answered knows something about the name.

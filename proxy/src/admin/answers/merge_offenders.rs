@@ -17,12 +17,15 @@ use bindproxy_help_desk::api::{Offender, Offenders, SourceKey};
 use bindproxy_terminal::Escaped;
 use serde::{Deserialize, Serialize};
 
+use super::blocked::Blocked;
 use super::query::{self, Hex, milliseconds};
 use crate::gate::Extent;
 use crate::worker::applications::Applications;
 
 /// The most pairs that a member sends, which is also the most that the API shows.
 pub(super) const MAX_PAIRS: usize = 1000;
+/// A pair with no more failures than this is not missed in a list of devices.
+pub(super) const TYPING_ERRORS: u64 = 2;
 
 /// One member's ranking.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +40,12 @@ pub(super) struct View {
     /// The wanted accounts, with the short hash of each name under which a client has tried them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) aliases: Vec<(Hex, u32)>,
+    /// Releases up to 0.5.0 do not send this and the next field.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) blocked: Vec<Blocked>,
+    /// The most failures of a pair that was left out, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) most_left_out: Option<u64>,
 }
 
 /// The extent of a member's record.
@@ -95,7 +104,7 @@ struct Pair {
 
 impl View {
     pub(super) fn of(ranking: &Ranking, now: Tick) -> Self {
-        let Ranking { pairs, unlisted, truncated, forgotten_until: _ } = ranking;
+        let Ranking { pairs, unlisted, truncated, most_left_out, forgotten_until: _ } = ranking;
         let pairs = pairs.iter().map(|offender| Pair {
             key: Hex(offender.key.0),
             name: Some(String::from_utf8_lossy(&offender.name).into_owned()),
@@ -112,7 +121,13 @@ impl View {
             first_seen_milliseconds_ago: milliseconds(now.since(offender.first_seen)),
             last_seen_milliseconds_ago: milliseconds(now.since(offender.last_seen)),
         });
-        Self { pairs: pairs.collect(), unlisted: *unlisted, truncated: *truncated, ..Self::default() }
+        Self {
+            pairs: pairs.collect(),
+            unlisted: *unlisted,
+            truncated: *truncated,
+            most_left_out: Some(*most_left_out),
+            ..Self::default()
+        }
     }
 
     pub(super) fn lacks_active_pairs(&self) -> bool {
@@ -121,12 +136,13 @@ impl View {
 
     /// Shortens the ranking to fit into a reply to another member.
     pub(super) fn bounded(mut self) -> Self {
-        let fitting = query::fitting(&self.pairs);
+        let fitting = query::fitting_beside(&self.pairs, query::encoded(&self.blocked).len());
         for cut in self.pairs.drain(fitting..) {
             if cut.last_seen_milliseconds_ago <= milliseconds(ACTIVE_FOR) {
                 self.unlisted = self.unlisted.max(cut.suppressed);
             }
             self.truncated = true;
+            self.most_left_out = self.most_left_out.map(|most| most.max(cut.suppressed));
             self.complete = None;
         }
         // These lists share the room that the pairs leave.
@@ -194,9 +210,11 @@ pub(super) fn merged(
     let mut sums: HashMap<(NameKey, SourceKey<'_>), Sum<'_>> = HashMap::new();
     let mut unlisted = 0_u64;
     let mut truncated = false;
+    let mut lacks_only_typing_errors = true;
     for (at, (_, view)) in views.iter().enumerate() {
         unlisted = unlisted.saturating_add(view.unlisted);
         truncated |= view.truncated;
+        lacks_only_typing_errors &= !view.truncated || view.most_left_out.is_some_and(|most| most <= TYPING_ERRORS);
         for pair in &view.pairs {
             let key = pair.common_key(&key_of);
             let source = SourceKey::new(applications.name(pair.application), &pair.source);
@@ -205,9 +223,12 @@ pub(super) fn merged(
     }
     let mut offenders: Vec<Offender> =
         sums.into_iter().map(|((key, source), sum)| sum.offender(key, source, unlisted, views)).collect();
+    for blocked in views.iter().flat_map(|(_, view)| &view.blocked) {
+        blocked.update_last_try(&mut offenders, applications);
+    }
     rank(&mut offenders);
     let answered = views.iter().map(|(node, _)| node.clone()).collect();
-    Offenders { offenders, truncated, answered, missing }
+    Offenders { offenders, truncated, lacks_only_typing_errors, answered, missing }
 }
 
 /// Sorts devices as [`Ranking::top`] does.

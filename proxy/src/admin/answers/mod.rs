@@ -15,7 +15,7 @@ use bindproxy_status::{PodCertificate, PodCluster, PodMember, PodStatus};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
-use crate::admin::api::AdminApi;
+use crate::admin::api::{AdminApi, Requester};
 use crate::admin::connectivity::{check_connectivity, sick_servers};
 use crate::cluster::peers::{Awaited, Gathered, Peers};
 use crate::config::SearchRule;
@@ -26,6 +26,7 @@ use crate::worker::settings::Settings;
 
 mod accounts;
 pub mod bind_counts;
+mod blocked;
 pub(crate) mod directory_lookup;
 mod explain;
 mod flush;
@@ -48,6 +49,7 @@ mod several;
 mod soft_lockout;
 mod sprays;
 mod stop;
+mod stopped_accounts;
 mod subject;
 mod upstreams;
 
@@ -206,6 +208,7 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
         }
         Query::Mode => query::encoded(&shared.status.mode()),
         Query::Reach => query::encoded(&shared.status.readiness().reach()),
+        Query::Stopped { extra_guesses } => query::encoded(&stopped_accounts::view(&shared.gate, extra_guesses)),
         Query::Unknown => return Err(QueryError::Unknown),
     })
 }
@@ -318,10 +321,10 @@ impl AdminApi for Api {
     }
 
     fn locked(&self) -> Awaited<'_, LockedAccounts> {
-        Box::pin(self.locked_now())
+        Box::pin(self.locked_and_stopped())
     }
 
-    fn flush(&self, request: FlushRequest, by: Option<String>) -> Awaited<'_, Result<FlushReport, Unresolved>> {
+    fn flush(&self, request: FlushRequest, by: Requester) -> Awaited<'_, Result<FlushReport, Unresolved>> {
         Box::pin(self.flush_all(request, by))
     }
 

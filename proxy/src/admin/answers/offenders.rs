@@ -3,12 +3,13 @@
 use std::collections::{BTreeSet, HashMap};
 
 use bindproxy_core::stats;
+use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::store::ShortHash;
 use bindproxy_help_desk::api::{Offender, Offenders};
 
-use super::merge_offenders::{self, MAX_PAIRS, View};
+use super::merge_offenders::{self, MAX_PAIRS, TYPING_ERRORS, View};
 use super::query::{Query, Wanted};
-use super::{Answers, Api};
+use super::{Answers, Api, blocked};
 use crate::worker::Shared;
 
 /// The devices of so many names fit into one reply, if each comes through a few addresses.
@@ -23,6 +24,8 @@ impl Api {
         let are_counts_partial = views.len() > 1 && (list.truncated || within_seconds.is_some());
         list.offenders.retain(|device| within_seconds.is_none_or(|within| device.last_seen_seconds_ago <= within));
         list.truncated |= list.offenders.len() > limit;
+        list.lacks_only_typing_errors &=
+            list.offenders.iter().skip(limit).all(|it| it.certain_failures() <= TYPING_ERRORS);
         list.offenders.truncate(limit);
         // A member that is silent would be waited for twice.
         if are_counts_partial && list.missing.is_empty() {
@@ -70,6 +73,12 @@ pub(super) fn view(shared: &Shared, limit: usize, within_seconds: Option<u64>) -
     let now = shared.gate.time().now();
     let is_recent = |last| within_seconds.is_none_or(|within| now.since(last).as_secs() <= within);
     let mut ranking = shared.gate.devices(|pair: &stats::Offender| is_recent(pair.last_seen), limit.min(MAX_PAIRS));
-    ranking.truncated |= ranking.forgotten_until.is_some_and(is_recent);
-    View::of(&ranking, now)
+    let has_forgotten = ranking.forgotten_until.is_some_and(is_recent);
+    ranking.truncated |= has_forgotten;
+    let mut view = View::of(&ranking, now);
+    if has_forgotten {
+        view.most_left_out = None;
+    }
+    view.blocked = blocked::list(&shared.gate, |bind| bind.obstacle == Obstacle::Stopped);
+    view
 }

@@ -52,6 +52,8 @@ pub(super) enum Query {
     Mode,
     /// Tell whether a directory server is reached. Releases up to 0.5.0 do not know it.
     Reach,
+    /// List the names of the accounts that are stopped under this limit. Releases up to 0.5.0 do not know it.
+    Stopped { extra_guesses: u32 },
     /// A query of a later version.
     #[serde(other)]
     Unknown,
@@ -148,7 +150,12 @@ pub(super) fn decoded<T: DeserializeOwned>(body: &[u8]) -> Option<T> {
 
 /// Returns how many of `items` fit into a list of [`LIST_BYTES`].
 pub(super) fn fitting<T: Serialize>(items: &[T]) -> usize {
-    let mut total = 0;
+    fitting_beside(items, 0)
+}
+
+/// The same, if another list has taken so many bytes.
+pub(super) fn fitting_beside<T: Serialize>(items: &[T], taken: usize) -> usize {
+    let mut total = taken;
     let fits = |item: &&T| {
         total += encoded(item).len() + 1;
         total <= LIST_BYTES

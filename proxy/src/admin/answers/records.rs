@@ -6,13 +6,14 @@
 use std::time::Duration;
 
 use bindproxy_core::account::AccountId;
-use bindproxy_core::stats;
+use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::stats::offenders::KEPT_FOR;
 use bindproxy_core::store::{NameKey, ShortHash};
 use bindproxy_help_desk::api::Offender;
 use bindproxy_help_desk::finding::Coverage;
 use futures_util::future::join_all;
 
+use super::blocked::{self, Blocked};
 use super::merge_offenders::{Complete, MAX_PAIRS, View};
 use super::pasted::folded;
 use super::query::{Hex, Query, Wanted, milliseconds};
@@ -38,6 +39,8 @@ pub(super) struct Recorded {
     pub(super) coverage: Coverage,
     /// True if a full table has lost devices of the last day.
     pub(super) has_overflowed: bool,
+    /// The last obstacle that the directory has named, and how long ago.
+    pub(super) last_obstacle: Option<(Obstacle, Duration)>,
 }
 
 impl Api {
@@ -80,13 +83,20 @@ pub(super) struct Found {
 }
 
 impl Found {
+    pub(super) fn blocked(&self) -> impl Iterator<Item = &Blocked> {
+        self.views.iter().flat_map(|view| &view.blocked)
+    }
+
     fn of(&self, account: &Sought) -> Recorded {
         let aliases = self.views.iter().flat_map(|view| &view.aliases);
         let aliases = aliases.filter(|(id, _)| account.id == Some(AccountId(id.0))).map(|(_, short)| *short);
         let names: Vec<u32> = account.keys.iter().map(NameKey::short).chain(aliases).collect();
         let is_own =
             |device: &&Offender| device.short_hash.parse().is_ok_and(|ShortHash(short)| names.contains(&short));
+        let answered = self.blocked().filter(|it| it.obstacle != Obstacle::Stopped && names.contains(&it.short_hash));
+        let last = answered.min_by_key(|blocked| blocked.milliseconds_ago);
         Recorded {
+            last_obstacle: last.map(|blocked| (blocked.obstacle, Duration::from_millis(blocked.milliseconds_ago))),
             devices: self.devices.iter().filter(is_own).take(MAX_DEVICES_PER_ACCOUNT).cloned().collect(),
             coverage: self.coverage.clone(),
             has_overflowed: self.views.iter().any(View::lacks_active_pairs),
@@ -100,14 +110,13 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
     let (gate, now) = (&shared.gate, shared.gate.time().now());
     let aliases = gate.names_of(&accounts.iter().map(|id| AccountId(id.0)).collect::<Vec<_>>());
     let names: Vec<u32> = names.iter().copied().chain(aliases.iter().map(|(_, key)| key.short())).collect();
+    let is_wanted = |key: &NameKey, name: &[u8]| {
+        names.contains(&key.short())
+            || containing.as_ref().is_some_and(|part| folded(&String::from_utf8_lossy(name)).contains(part))
+    };
     let ranking = match containing {
         None => gate.devices_of(&names),
-        Some(part) => {
-            let is_wanted = |pair: &stats::Offender| {
-                names.contains(&pair.key.short()) || folded(&String::from_utf8_lossy(&pair.name)).contains(part)
-            };
-            gate.devices(is_wanted, usize::MAX)
-        }
+        Some(_) => gate.devices(|pair| is_wanted(&pair.key, &pair.name), usize::MAX),
     };
     let forgotten = ranking.pairs.iter().filter_map(|pair| pair.forgotten_until).chain(ranking.forgotten_until);
     let extent = gate.extent();
@@ -118,6 +127,7 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
     };
     complete.note_gap(milliseconds(forgotten.map(|until| now.since(until)).fold(KEPT_FOR, Duration::min)));
     let mut view = View::of(&ranking, now);
+    view.blocked = blocked::list(gate, |bind| is_wanted(&bind.key, &bind.name));
     view.complete = Some(complete);
     view.aliases = aliases.iter().map(|(id, key)| (Hex(id.0), key.short())).collect();
     view

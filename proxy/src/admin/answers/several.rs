@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, HashSet};
 
 use bindproxy_core::account::people::login_of;
+use bindproxy_core::store::ShortHash;
 use bindproxy_help_desk::api::{People, Person, Unresolved};
+use bindproxy_terminal::Escaped;
 use futures_util::future::join_all;
 
 use super::Api;
@@ -69,9 +71,14 @@ impl Api {
     /// Returns the names that devices have sent and that contain `part`.
     pub(super) async fn failed_names(&self, part: &str) -> Vec<String> {
         let found = self.look_up(Wanted { containing: Some(part.to_owned()), ..Wanted::default() }).await;
+        // 389 Directory Server refuses a disabled account with another code than 49, so no device has its name.
+        let mut names = BTreeMap::new();
+        for blocked in found.blocked() {
+            names.insert(ShortHash(blocked.short_hash).to_string(), Escaped(blocked.name.as_bytes()).to_string());
+        }
         let matching =
             found.devices.into_iter().filter(|it| it.name != it.short_hash && folded(&it.name).contains(part));
-        let names: BTreeMap<String, String> = matching.map(|device| (device.short_hash, device.name)).collect();
+        names.extend(matching.map(|device| (device.short_hash, device.name)));
         names.into_values().collect()
     }
 

@@ -7,6 +7,7 @@ use bindproxy_status::{EndpointHealth, Safety, UpstreamHealth, UpstreamReason};
 use crate::admin::logins::Logins;
 use crate::metrics::labels::SickReason;
 use crate::upstream::discover::endpoints::Endpoints;
+use crate::upstream::server::Target;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads;
 use crate::worker::Shared;
@@ -47,7 +48,19 @@ pub(super) fn warnings(settings: &Settings, now: ProcessTick) -> Vec<String> {
     let seen = targets.iter().flat_map(|target| {
         logins.seen(targets, target, now).into_iter().map(|problem| format!("{}: {problem}", target.name))
     });
-    seen.collect()
+    seen.chain(targets.iter().filter_map(|target| unreadable_accounts(targets, target))).collect()
+}
+
+/// A server that is down has its own line.
+fn unreadable_accounts(targets: &Targets, target: &Target) -> Option<String> {
+    let access = targets.reader.as_ref()?.public_access(&target.name)?;
+    if access.is_readable() || !target.state.is_up() {
+        return None;
+    }
+    Some(format!(
+        "{}: accounts are not fully protected (see `bindproxy check --connect`): {}",
+        target.name, access.message?
+    ))
 }
 
 /// Returns the health of an upstream, which is healthy as long as one of its servers is. For the access to accounts and

@@ -84,7 +84,7 @@ fn ocsf_knows_every_field_and_misses_none() {
     }
     let types: Vec<_> = events[..9].iter().map(|event| event["type_uid"].as_u64().unwrap()).collect();
     assert_eq!(types, [300_201, 300_402, 300_402, 300_403, 300_401, 300_403, 300_404, 300_103, 300_104]);
-    let flush = crate::admin::answers::Flush { name: None, by: None };
+    let flush = crate::admin::answers::Flush { name: None, by: audit::tests::requester(None) };
     let reporter = Reporter { node: "a", cluster: None, sources: &[], applications: &[] };
     let other = audit::ocsf::line(&audit::event::Event::Flushed { flush, at: Duration::ZERO }, &reporter);
     assert_eq!(events[0]["metadata"], other["metadata"]);

@@ -98,7 +98,7 @@ impl Gate {
     pub fn counted_since(&self) -> u64 {
         let stats = &self.failure_stats;
         let lost_at = stats.continuity.lock().lost_at().unwrap_or(0);
-        stats.restored_since.lock().unwrap_or(stats.epoch.max(lost_at) / 1000)
+        stats.restored_since.lock().unwrap_or(stats.started.max(lost_at) / 1000)
     }
 
     pub fn note_members(&self, present: BTreeMap<NodeId, String>) {

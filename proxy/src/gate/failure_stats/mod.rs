@@ -14,8 +14,9 @@ use bindproxy_core::stats::days::{Counts, Day, Days};
 use bindproxy_core::stats::events::{Event, EventLog, RecordedEvent};
 use bindproxy_core::stats::joint::JointLockouts;
 use bindproxy_core::stats::lockouts::Lockouts;
+use bindproxy_core::stats::obstacles::{BlockedBind, BlockedBinds, Obstacle};
 use bindproxy_core::stats::{Attempted, Device, Failed, Offender, Offenders, Ranking};
-use bindproxy_core::store::NameKey;
+use bindproxy_core::store::{NameKey, Source};
 use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
@@ -35,6 +36,7 @@ pub(super) struct FailureStats {
     days: Vec<Mutex<Days>>,
     inherited_days: Mutex<Days>,
     devices: [Mutex<Offenders>; DEVICE_TABLES],
+    blocked: Mutex<BlockedBinds>,
     /// By this process's binds alone.
     lockouts: Lockouts,
     joint_lockouts: JointLockouts,
@@ -46,25 +48,29 @@ pub(super) struct FailureStats {
     restored_since: Mutex<Option<u64>>,
     /// Another member has the statistics now. They stay here only for the last audit events.
     is_handed_over: AtomicBool,
+    /// The start of this process, in milliseconds since 1970.
+    started: u64,
     /// Tick 0 of this process's clock, in milliseconds since 1970.
     epoch: u64,
 }
 
 impl FailureStats {
     pub(super) fn new(workers: usize, clock: Clock) -> Self {
-        let epoch = (clock.since_1970().as_millis() as u64).saturating_sub(clock.now().0);
+        let started = clock.since_1970().as_millis() as u64;
         Self {
             days: (0..workers).map(|_| Mutex::default()).collect(),
             devices: std::array::from_fn(|_| Mutex::new(Offenders::new(PAIRS_PER_TABLE))),
+            blocked: Mutex::default(),
             lockouts: Lockouts::default(),
             policy: ArcSwapOption::empty(),
             events: Mutex::new(EventLog::new(MAX_EVENTS)),
             inherited_days: Mutex::default(),
             joint_lockouts: JointLockouts::default(),
-            continuity: Mutex::new(Continuity::new(epoch)),
+            continuity: Mutex::new(Continuity::new(started)),
             restored_since: Mutex::default(),
             is_handed_over: AtomicBool::new(false),
-            epoch,
+            started,
+            epoch: started.saturating_sub(clock.now().0),
         }
     }
 
@@ -91,6 +97,18 @@ impl Gate {
         let now = self.time.of(now);
         self.failure_stats.devices[table_of(device.key.short())].lock().record(device, failed, now);
         self.count_towards_lockout(&device.key, failed, now);
+    }
+
+    pub fn record_blocked(&self, name: &[u8], source: Source, obstacle: Obstacle) {
+        let key = self.cache.hasher().name_key(name);
+        self.failure_stats.blocked.lock().record(key, name, source, obstacle, self.time.now());
+    }
+
+    /// Returns the latest first.
+    pub fn blocked_binds(&self) -> Vec<BlockedBind> {
+        let mut binds = self.failure_stats.blocked.lock().list();
+        binds.sort_unstable_by_key(|bind| std::cmp::Reverse(bind.at));
+        binds
     }
 
     pub(super) fn note(&self, event: Event, name: NameKey) {
@@ -144,8 +162,9 @@ impl Gate {
         due
     }
 
-    /// Drops the devices that have been silent for a month.
+    /// Drops the devices that have been silent for a month, and the blocked binds of earlier days.
     pub fn expire_devices(&self) {
+        self.failure_stats.blocked.lock().expire(self.time.now());
         for table in &self.failure_stats.devices {
             table.lock().expire(self.time.now());
         }

@@ -2,6 +2,7 @@
 
 use bindproxy_core::decision::judge::{Stop, StoppedSources};
 use bindproxy_core::decision::step::{BindOutcome, RefusalReason};
+use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::stats::{Device, Failed, PasswordCounter};
 use bindproxy_core::store::{Credential, NameKey, PolicyError, Verdict};
 use bindproxy_core::time::ProcessTick;
@@ -14,6 +15,7 @@ use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
 use crate::refusal::Denial;
 use crate::session::Session;
+use crate::upstream::reader::obstacle_in;
 
 /// How Active Directory and FreeIPA say that an account is locked.
 const LOCKED_DIAGNOSTICS: [&[u8]; 3] = [b"data 775", b"Too many failed logins", b"Entry permanently locked"];
@@ -51,6 +53,7 @@ impl<'a> BindReport<'a> {
     /// Counts a bind of a stopped source. Its password may be the right one, so it is no failure of a device.
     pub(in crate::session) fn stopped(self, name: &[u8]) {
         self.count(BindDecision::SourceStopped, BindResult::InvalidCredentials);
+        self.session.worker.shared.gate.record_blocked(name, self.session.source, Obstacle::Stopped);
         Denial::Stopped.log(self.session.client_for_refusal(), || self.logged_name(name));
     }
 
@@ -79,8 +82,8 @@ impl<'a> BindReport<'a> {
         let decision = if anonymous { BindDecision::Anonymous } else { BindDecision::Upstream };
         let verdict = answer.verdict.as_ref();
         let result = verdict.map_or(BindResult::Other, |verdict| BindResult::from_code(verdict.code()));
-        if verdict.is_some_and(|verdict| verdict.code() != code::SUCCESS && shows_lock(verdict)) {
-            self.session.worker.shared.metrics.upstream_lockout_seen();
+        if let Some(refusal) = verdict.filter(|verdict| verdict.code() != code::SUCCESS) {
+            self.refused_by_directory(bind, refusal);
         }
         self.count(decision, result);
         if tracing::enabled!(tracing::Level::DEBUG) && bind.method() != Method::Unreadable {
@@ -92,6 +95,18 @@ impl<'a> BindReport<'a> {
                 result = verdict.map(Verdict::code),
                 "bind answered by the directory"
             );
+        }
+    }
+
+    fn refused_by_directory(self, bind: &Bind, verdict: &Verdict) {
+        let shared = &self.session.worker.shared;
+        if shows_lock(verdict) {
+            shared.metrics.upstream_lockout_seen();
+        }
+        if bind.method() != Method::Unreadable
+            && let Some(obstacle) = obstacle_in(verdict)
+        {
+            shared.gate.record_blocked(bind.name(), self.session.source, obstacle);
         }
     }
 

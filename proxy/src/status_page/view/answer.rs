@@ -80,7 +80,7 @@ pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration
             @if let Some(person) = &explanation.person { (who(person)) }
             div class={ "verdict " (mark.class()) } {
                 (mark.picture())
-                div { h1 id="a" { (explanation.sentence) } (account(explanation, now)) }
+                div { (heading(explanation)) (account(explanation, now)) }
             }
             @for device in &sources { (devices::card(device)) }
             @if !explanation.next_steps.is_empty() {
@@ -101,6 +101,16 @@ pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration
                 }
             }
             (remembered::details(explanation, now))
+        }
+    }
+}
+
+fn heading(Explanation { headline, sentence, .. }: &Explanation) -> Markup {
+    let parts = headline.as_ref().and_then(|headline| Some((headline, sentence.strip_prefix(headline)?)));
+    html! {
+        @match parts {
+            Some((headline, rest)) => { h1 id="a" { (headline) "." } p { "That lasts" (rest) } }
+            None => h1 id="a" { (sentence) },
         }
     }
 }
@@ -131,6 +141,9 @@ fn account(explanation: &Explanation, now: Duration) -> Markup {
             @if explanation.finding == Finding::Stopped { "bindproxy refuses the right password, too, because it cannot tell the owner from a guesser. " }
             @if let Some(changed) = changed.and_then(|changed| words::distance(changed, now)) {
                 "The password was changed " (changed) ". "
+            }
+            @if let Some(seconds) = explanation.last_login_seconds_ago {
+                "The last login through bindproxy was " (words::length(seconds.max(1))) " ago. "
             }
             @if is_locked { "Until the account is open again, the directory refuses the right password, too. " }
             @if explanation.finding == Finding::OldPassword && is_stopped {

@@ -1,5 +1,6 @@
 //! Devices that send wrong passwords: a card for each device of one person, and the table of all people.
 
+use bindproxy_core::stats::ACTIVE_FOR;
 use bindproxy_help_desk::api::{Offenders, Origin};
 use maud::{Markup, html};
 
@@ -36,17 +37,25 @@ fn habit(origin: &Origin<'_>) -> Option<String> {
     }
     let pauses = device.certain_failures().checked_sub(1).filter(|pauses| *pauses > 1)?;
     let between = (device.first_seen_seconds_ago.saturating_sub(device.last_seen_seconds_ago)) / pauses;
-    Some(if between < 1 { "several times a second".to_owned() } else { format!("every {}", length(between)) })
+    Some(if between < 1 {
+        "several times a second".to_owned()
+    } else {
+        format!("every {}", length(between).trim_start_matches("1 "))
+    })
 }
 
 pub(super) fn card(origin: &Origin<'_>) -> Markup {
     let (device, earlier) = (origin.total(), origin.addresses().iter().skip(1).count() as u64);
+    let is_persistent = origin.repeats() || origin.guesses();
+    let has_ended = device.last_seen_seconds_ago > ACTIVE_FOR.as_secs();
+    let habit = habit(origin);
     html! {
-        div.device {
+        div.device.calm[has_ended || (!is_persistent && habit.is_none())] {
             h3 {
-                @if origin.repeats() || origin.guesses() { "It comes " } @else { "A login came " }
+                @if !is_persistent { "A login came " } @else if has_ended { "It came " } @else { "It comes " }
                 @if device.source_name.is_some() { "through " } @else { "from " } (place(origin)) " "
-                @if let Some(habit) = habit(origin) { span.tag.warn { (habit) } }
+                @if has_ended && is_persistent { span.tag.good { "has ended" } }
+                @else if let Some(habit) = habit.filter(|_| !has_ended) { span.tag.warn { (habit) } }
             }
             dl {
                 div {
@@ -80,11 +89,11 @@ pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: O
             div.head {
                 h2 id="o" { (title) }
                 @if !accounts.is_empty() {
-                    span { (headcount(&accounts)) @if offenders.truncated { " or more" } }
+                    span { (headcount(&accounts)) @if offenders.may_lack_devices() { " or more" } }
                     a href="/status/report.csv" { "Download the list (CSV)" }
                 }
             }
-            @if accounts.is_empty() && offenders.truncated {
+            @if accounts.is_empty() && offenders.may_lack_devices() {
                 p { "Too many names have failed to list them all. Ask for a person by name." }
             } @else if accounts.is_empty() {
                 p { "No device is known that keeps sending a wrong password." }
@@ -97,7 +106,7 @@ pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: O
                 }
             }
             @if accounts.len() > shown {
-                p { a href="/status/people" { @if offenders.truncated { "More of them" } @else { "All of them" } } }
+                p { a href="/status/people" { @if offenders.may_lack_devices() { "More of them" } @else { "All of them" } } }
             }
             (missing(&offenders.missing))
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bindproxy_help_desk::api::{ClusterReport, Report, SprayReport, StatusReport, UpstreamReport};
+use bindproxy_help_desk::api::{ClusterReport, Report, ShadowReport, SprayReport, StatusReport, UpstreamReport};
 use bindproxy_status::{MemberState, PodStatus, Safety, UpstreamHealth};
 use maud::{Markup, html};
 
@@ -91,7 +91,9 @@ pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: 
     html! {
         section.card aria-labelledby="p" {
             div.head { h2 id="p" { "Is it protecting people?" } }
+            @if let Some(shadow) = &report.shadow { (shadow_report(shadow, report, now)) }
             @match total.lockouts_prevented {
+                _ if report.shadow.is_some() && total.refused == 0 => {}
                 Some(prevented) => {
                     (headline_count(prevented, ["lockout", "prevented"], report, now))
                     (bars::week(by_day, now, "Lockouts prevented", |day| day.lockouts_prevented.unwrap_or_default()))
@@ -104,6 +106,21 @@ pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: 
             @if let Some(safety) = worst {
                 p { (tag(safety)) " " (sentence(safety)) " " a href="/status/safety" { "The arithmetic" } }
             }
+        }
+    }
+}
+
+fn shadow_report(shadow: &ShadowReport, report: &Report, now: Duration) -> Markup {
+    html! {
+        (headline_count(shadow.right_passwords, ["right password", "would have been refused"], report, now))
+        p {
+            "Without shadow mode, " (words::number(shadow.avoidable)) " of " (words::counted(shadow.failed, "failed login"))
+            " would not have reached the directory"
+            @if let Some(lockouts) = shadow.lockouts {
+                ", and " (words::number(lockouts.preventable)) " of " (words::counted(lockouts.total, "lockout"))
+                " would not have happened"
+            }
+            "."
         }
     }
 }

@@ -1,7 +1,7 @@
-//! The people whose accounts the directory has locked.
+//! The people whose accounts the directory has locked, or the proxies have stopped.
 
-use bindproxy_help_desk::api::{LockedAccount, LockedAccounts};
-use bindproxy_help_desk::words::locks_may_be_missing;
+use bindproxy_help_desk::api::{LockedAccount, LockedAccounts, StoppedAccount};
+use bindproxy_help_desk::words::{MORE_MAY_BE_STOPPED, locks_may_be_missing};
 use maud::{Markup, html};
 
 use super::devices::place;
@@ -12,26 +12,43 @@ use crate::status_page::words;
 const MAX_SOURCES_PER_ROW: usize = 3;
 
 pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Markup {
-    let LockedAccounts { accounts, truncated, truncated_by, error } = locked;
+    let LockedAccounts { accounts, truncated, truncated_by, error, stopped, more_stopped } = locked;
+    let only_stopped = stopped.iter().filter(|one| accounts.iter().all(|other| other.person.dn != one.person.dn));
+    let people = accounts.len() + only_stopped.count();
     html! {
         section.card aria-labelledby="l" {
             div.head {
                 h2 id="l" { (title) }
-                @if !accounts.is_empty() {
-                    span { (words::counted(accounts.len() as u64, "person")) @if *truncated { " or more" } }
+                @if people > 0 {
+                    span { (words::counted(people as u64, "person")) @if *truncated || *more_stopped { " or more" } }
+                }
+            }
+            @if people > 0 {
+                table {
+                    thead { tr { th { "Person" } th { "Why" } th { "Opens" } } }
+                    tbody {
+                        @for account in stopped { (stopped_row(account)) }
+                        @for account in accounts { (row(account)) }
+                    }
                 }
             }
             @if let Some(error) = error {
                 p { "Not known: " (error) }
-            } @else if accounts.is_empty() && !truncated {
+            } @else if people == 0 && !truncated {
                 p { "Nobody." }
-            } @else if !accounts.is_empty() {
-                table {
-                    thead { tr { th { "Person" } th { "Why" } th { "Opens" } } }
-                    tbody { @for account in accounts { (row(account)) } }
-                }
             }
             @if *truncated { p.soft { (locks_may_be_missing(truncated_by.as_deref())) } }
+            @if *more_stopped { p.soft { (MORE_MAY_BE_STOPPED) } }
+        }
+    }
+}
+
+fn stopped_row(StoppedAccount { person, stop, sentence: _ }: &StoppedAccount) -> Markup {
+    html! {
+        tr {
+            td { (with_login(person)) }
+            td { "Stopped after too many guesses" small { "Cannot log in " (stop.place()) } }
+            td data-l="Opens" { "in " (words::length(stop.remaining_seconds)) small { "or with a new password" } }
         }
     }
 }

@@ -44,6 +44,7 @@ impl Overview<'_> {
                 offenders.offenders.retain(|device| !is_own(device));
                 if let Some(person) = &explanation.person {
                     locked.accounts.retain(|account| account.person.dn != person.dn);
+                    locked.stopped.retain(|account| account.person.dn != person.dn);
                 }
                 (explanation.sentence.clone(), answer::answer(explanation, visitor, now))
             }

@@ -65,15 +65,41 @@ fn directory_row(directory: &DirectoryReport, now: Duration) -> Markup {
     }
 }
 
+/// Names every field, so that a new obstacle does not show as "Open" unnoticed.
 fn state(account: &AccountReport) -> Markup {
+    let AccountReport {
+        disabled,
+        locked,
+        account_expired,
+        must_change_password,
+        password_expired,
+        not_now,
+        stop,
+        held_back,
+        unsure,
+        lock_hidden,
+        locked_until: _,
+        locked_for_seconds: _,
+        password_changed: _,
+        entry_changed: _,
+        failures: _,
+        failures_hidden: _,
+        held_back_from: _,
+        refusals: _,
+        max_failures: _,
+        failures_within_seconds: _,
+        last_failure_seconds_ago: _,
+        server: _,
+    } = account;
     html! {
-        @if account.disabled { span.tag.bad { "Disabled" } }
-        @else if account.locked { span.tag.bad { "Locked" } }
-        @else if account.account_expired { span.tag.bad { "Expired" } }
-        @else if account.must_change_password { span.tag.warn { "Password expired" } }
-        @else if account.not_now { span.tag.warn { "Not at this time" } }
-        @else if account.held_back.is_some() { span.tag.warn { "New passwords held back" } }
-        @else if account.unsure.is_some() { span.tag.warn { "Not known" } }
+        @if *disabled { span.tag.bad { "Disabled" } }
+        @else if *locked { span.tag.bad { "Locked" } }
+        @else if *account_expired { span.tag.bad { "Expired" } }
+        @else if *must_change_password || *password_expired { span.tag.warn { "Password expired" } }
+        @else if *not_now { span.tag.warn { "Not at this time" } }
+        @else if stop.is_some() { span.tag.bad { "Stopped by bindproxy" } }
+        @else if held_back.is_some() { span.tag.warn { "New passwords held back" } }
+        @else if unsure.is_some() || *lock_hidden { span.tag.warn { "Not known" } }
         @else { span.tag.good { "Open" } }
     }
 }

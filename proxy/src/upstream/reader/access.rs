@@ -1,13 +1,13 @@
 //! Tells administrators if the state of accounts can be read, and what to do if not.
 
+use bindproxy_core::account::grant::Grantee;
 use bindproxy_core::account::{Directory, Kind, Unreadable, grant};
 use bindproxy_status::{Access, AccessReason, UnprotectedReason};
 
 use crate::config::{SoftLockout, UnresolvedNames};
 
-/// Returns the access that a survey has found out. `reader` is the name in the access rule to copy; empty means
-/// anonymous.
-pub fn of(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout>) -> Access {
+/// Returns the access that a survey has found out. `reader` is for the access rule to copy.
+pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLockout>) -> Access {
     let kind = directory.kind;
     let no_rights = |message| Access { reason: AccessReason::NoRights, message: Some(message) };
     let gap = gap(directory, soft_lockout);
@@ -41,7 +41,7 @@ pub fn of(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout
 ///
 /// A directory answers `noSuchObject` both for `ou=peple` and for an entry that the reader account may not see, so the
 /// proxy cannot tell a typing error from a missing right.
-pub(super) fn advice(cause: Unreadable, kind: Kind, reader: &str) -> String {
+pub(super) fn advice(cause: Unreadable, kind: Kind, reader: &Grantee) -> String {
     let grant = grant::advice(kind, reader);
     match cause {
         Unreadable::NoEntry => format!(
@@ -104,7 +104,7 @@ pub(crate) fn gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> 
     directory.gaps.iter().filter_map(|gap| Some((rank(gap)?, *gap))).min().map(|(_, gap)| gap)
 }
 
-fn remarks_on_policies(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout>) -> Vec<String> {
+fn remarks_on_policies(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLockout>) -> Vec<String> {
     let mut remarks = Vec::new();
     if let Some(gap @ UnprotectedReason::HiddenPolicy) = gap(directory, soft_lockout)
         && directory.policies.covers_default_policy()

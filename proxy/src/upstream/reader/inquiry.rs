@@ -173,6 +173,9 @@ impl Inquiry<'_> {
     }
 
     fn no_rights(&self, cause: Unreadable) -> ReadError {
-        ReadError::NoRights { cause, advice: access::advice(cause, self.directory.kind, self.reader.name()) }
+        ReadError::NoRights {
+            cause,
+            advice: access::advice(cause, self.directory.kind, &self.reader.grantee.named(self.reader.name())),
+        }
     }
 }

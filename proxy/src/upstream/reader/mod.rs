@@ -23,6 +23,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use bindproxy_core::account::grant::Grantee;
 use bindproxy_core::account::people::People;
 use bindproxy_core::account::policy_discovery::Configured;
 use bindproxy_core::account::{AccountState, ClockLead, Directory, Lockout, lookup};
@@ -37,6 +38,7 @@ pub use self::error::ReadError;
 use self::inquiry::Inquiry;
 pub use self::login::CheckLogin;
 use self::login::ReaderAccount;
+pub use self::refusal::obstacle_in;
 pub use self::search_limit::SearchLimit;
 use self::surveys::Survey;
 use self::to_recheck::{AccountsToRecheck, Finding};
@@ -69,6 +71,7 @@ pub struct Reader {
     configured: Configured,
     pub soft_lockout: Option<SoftLockout>,
     pub people: People,
+    grantee: Grantee,
     clock: Clock,
     reads: AccountReads,
     /// By name of the server.
@@ -118,6 +121,10 @@ impl Reader {
             },
             soft_lockout: loaded.config.soft_lockout.clone(),
             people: People::from(&directory.people),
+            grantee: Grantee::anonymous(
+                &directory.people,
+                loaded.config.status_page.as_ref().and_then(|page| page.login.as_ref()),
+            ),
             clock: Clock::start(),
             reads: metrics.account_reads(),
             surveys: Mutex::default(),

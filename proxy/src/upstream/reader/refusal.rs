@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::store::{PolicyError, Verdict};
 
 use crate::codec::code;
@@ -56,6 +57,25 @@ const DIAGNOSTIC_MARKERS: [(&str, Reason); 18] = [
     ("no such entry", Reason::NoSuchAccount),
     ("no such suffix", Reason::NoSuchAccount),
 ];
+
+/// Returns what a refusal of anybody's bind says about the account. A bare 49 says nothing, although it may hide a lock.
+pub fn obstacle_in(verdict: &Verdict) -> Option<Obstacle> {
+    match Refusal::of(verdict.code(), Some(verdict)).reason {
+        Reason::Locked => Some(Obstacle::Locked),
+        Reason::Disabled => Some(Obstacle::Disabled),
+        Reason::AccountExpired => Some(Obstacle::AccountExpired),
+        Reason::PasswordExpired => Some(Obstacle::PasswordExpired),
+        Reason::MustChange => Some(Obstacle::MustChangePassword),
+        Reason::NotNowOrHere => Some(Obstacle::NotNowOrHere),
+        Reason::Unspecified if verdict.tells_of_expiry() => Some(Obstacle::PasswordExpired),
+        Reason::Unspecified
+        | Reason::NameOrPassword
+        | Reason::NoSuchAccount
+        | Reason::NeedsTls
+        | Reason::NoLogonServer
+        | Reason::Other => None,
+    }
+}
 
 impl Refusal {
     /// `verdict` is the whole answer, if it is known.

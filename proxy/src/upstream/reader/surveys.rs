@@ -67,7 +67,8 @@ impl Reader {
     pub fn public_access(&self, upstream: &str) -> Option<Access> {
         Some(match self.surveys.lock().get(upstream)? {
             Survey::Known(directory) => {
-                access::of(directory, self.login.as_ref().map_or("", |_| READER), self.soft_lockout.as_ref())
+                let reader = self.grantee.named(self.login.as_ref().map_or("", |_| READER));
+                access::of(directory, &reader, self.soft_lockout.as_ref())
             }
             Survey::Failed { access, .. } => access.clone()?,
         })
@@ -75,7 +76,7 @@ impl Reader {
 
     /// Returns the access to the accounts of `directory`, for its administrators.
     pub fn access_to(&self, directory: &Directory) -> Access {
-        access::of(directory, self.name(), self.soft_lockout.as_ref())
+        access::of(directory, &self.grantee.named(self.name()), self.soft_lockout.as_ref())
     }
 
     /// Finds out what kind of directory `connection` leads to, how it locks accounts, and whether they can be read.

@@ -19,7 +19,7 @@ use crate::fixture::SOON;
 const A_WHILE: Duration = Duration::from_secs(4);
 
 fn is_as_early(since: i64, began: i64) -> bool {
-    since - began < 3
+    (since - began).abs() < 3
 }
 
 #[test]
@@ -101,6 +101,7 @@ fn members_count_lockouts_together_and_keep_the_phones_through_a_rollout_and_sca
 fn a_crash_is_admitted_also_after_the_next_rollout() {
     let mut site = Site::start(3, "Enforce");
     let began = site.counted_since();
+    assert!(site.explain("for-the-survey")["recordedForSeconds"].as_u64().unwrap() < 600);
     let dn = site.slapd.add_user("alice", "right");
     (0..9).for_each(|_| assert_eq!(site.bind(2, &dn, "old"), INVALID_CREDENTIALS));
     sleep(A_WHILE);

@@ -14,6 +14,13 @@ use crate::store::record::{AccountEvent, EventKind, GuessCount, GuessingSource, 
 use crate::store::{Origin, PasswordTag, PasswordTags, Source};
 use crate::time::Tick;
 
+impl Stop {
+    /// Returns the stop by the record alone. A read of the account may show that a new password has ended it.
+    pub fn without_read(record: &Record, extra: u32, now: Tick) -> Option<Self> {
+        GuessLimit { record, extra, state: None, flushed_at: record.failures_forgotten_at(), now }.stop()
+    }
+}
+
 /// The guesses at one account at one moment.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::decision) struct GuessLimit<'a> {

@@ -1,0 +1,91 @@
+//! The latest binds that have failed whatever their password was: at a locked or expired account, or from a stopped source.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::offenders::MAX_NAME;
+use super::ranking::ACTIVE_FOR;
+use crate::store::{NameKey, Source};
+use crate::time::Tick;
+
+/// A full table drops its older half.
+const CAPACITY: usize = 4_096;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Obstacle {
+    /// The limit on guessing has refused the bind. All others are answers of the directory.
+    Stopped,
+    Locked,
+    Disabled,
+    AccountExpired,
+    PasswordExpired,
+    MustChangePassword,
+    NotNowOrHere,
+    /// One that only a later release knows.
+    #[serde(other)]
+    Unknown,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BlockedBind {
+    pub key: NameKey,
+    /// Cut to [`MAX_NAME`] bytes.
+    pub name: Arc<[u8]>,
+    pub source: Source,
+    pub obstacle: Obstacle,
+    pub at: Tick,
+}
+
+/// The last one of each name and source.
+#[derive(Debug, Default)]
+pub struct BlockedBinds(BTreeMap<(NameKey, Source), BlockedBind>);
+
+impl BlockedBinds {
+    pub fn record(&mut self, key: NameKey, name: &[u8], source: Source, obstacle: Obstacle, now: Tick) {
+        if let Some(known) = self.0.get_mut(&(key, source)) {
+            known.obstacle = obstacle;
+            known.at = now;
+            return;
+        }
+        if self.0.len() >= CAPACITY {
+            let mut times: Vec<Tick> = self.0.values().map(|bind| bind.at).collect();
+            let (_, &mut median, _) = times.select_nth_unstable(CAPACITY / 2);
+            self.0.retain(|_, bind| bind.at > median);
+        }
+        let name = name[..name.len().min(MAX_NAME)].into();
+        self.0.insert((key, source), BlockedBind { key, name, source, obstacle, at: now });
+    }
+
+    /// Drops those that are older than a day.
+    pub fn expire(&mut self, now: Tick) {
+        self.0.retain(|_, bind| now <= bind.at.after(ACTIVE_FOR));
+    }
+
+    pub fn list(&self) -> Vec<BlockedBind> {
+        self.0.values().cloned().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_is_bounded_and_keeps_the_latest() {
+        let mut binds = BlockedBinds::default();
+        for number in 1..=10_000_u64 {
+            let key = NameKey(u128::from(number).to_be_bytes());
+            binds.record(key, b"x", Source::local(), Obstacle::Locked, Tick(number));
+            binds.record(NameKey([0; 16]), b"hugo", Source::local(), Obstacle::Stopped, Tick(number));
+        }
+        assert!(binds.list().len() <= CAPACITY);
+        binds.expire(Tick(10_000).after(ACTIVE_FOR));
+        assert_eq!(
+            binds.list().iter().map(|bind| bind.obstacle).collect::<Vec<_>>(),
+            [Obstacle::Stopped, Obstacle::Locked]
+        );
+    }
+}

@@ -1,0 +1,55 @@
+//! One member's binds that have met a stop, a lock or an expiry, as a part of its answer about devices.
+
+use bindproxy_core::stats::obstacles::{BlockedBind, Obstacle};
+use bindproxy_core::store::{ApplicationId, ShortHash};
+use bindproxy_help_desk::api::{Offender, SourceKey};
+use serde::{Deserialize, Serialize};
+
+use super::query::milliseconds;
+use crate::gate::Gate;
+use crate::worker::applications::Applications;
+
+/// With the longest names, so many take half of a reply.
+const MAX_LISTED: usize = 32;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Blocked {
+    pub(super) short_hash: u32,
+    pub(super) name: String,
+    source: String,
+    application: Option<ApplicationId>,
+    pub(super) obstacle: Obstacle,
+    pub(super) milliseconds_ago: u64,
+}
+
+/// Returns the latest of those that are wanted.
+pub(super) fn list(gate: &Gate, is_wanted: impl Fn(&BlockedBind) -> bool) -> Vec<Blocked> {
+    let now = gate.time().now();
+    let latest = gate.blocked_binds().into_iter().filter(is_wanted).take(MAX_LISTED);
+    let listed = latest.map(|BlockedBind { key, name, source, obstacle, at }| Blocked {
+        short_hash: key.short(),
+        name: String::from_utf8_lossy(&name).into_owned(),
+        source: source.to_string(),
+        application: source.application(),
+        obstacle,
+        milliseconds_ago: milliseconds(now.since(at)),
+    });
+    listed.collect()
+}
+
+impl Blocked {
+    /// Makes a stopped bind the last try of its device, without counting it. Otherwise the guesser would seem to have
+    /// gone, and the help desk would give him new tries with a flush.
+    pub(super) fn update_last_try(&self, devices: &mut [Offender], applications: &Applications) {
+        if self.obstacle != Obstacle::Stopped {
+            return;
+        }
+        let short_hash = ShortHash(self.short_hash).to_string();
+        let source = SourceKey::new(applications.name(self.application), &self.source);
+        for device in devices.iter_mut().filter(|it| it.short_hash == short_hash && it.source_key() == source) {
+            device.last_seen_milliseconds_ago = device.last_seen_milliseconds_ago.min(self.milliseconds_ago);
+            device.last_seen_seconds_ago = device.last_seen_milliseconds_ago / 1000;
+        }
+    }
+}
