@@ -39,6 +39,7 @@ upstreams:
 - {{name: directory, host: "{}", port: {}}}
 # Reads the state of accounts. Most directories need bindDN and passwordFile here.
 directory: {{}}
+# In production, add cache.stateFile, so that good passwords outlive a restart.
 softLockout: {{}}
 # Without login, everybody on this host may use the page.
 statusPage: {{address: "{page}"}}

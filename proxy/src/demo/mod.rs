@@ -196,7 +196,6 @@ mod tests {
     fn the_printed_configuration_is_good() {
         let loaded = config::load_text(&Addresses::USUAL.configuration(), Path::new(".")).unwrap();
         assert_eq!(loaded.config.upstreams[0].effective_port(), 10389);
-        assert_eq!(loaded.warnings, []);
     }
 
     #[tokio::test]

@@ -116,7 +116,7 @@ mod tests {
         let messages: (Vec<Request>, Vec<Reply>) = serde_json::from_value(json!([requests(), replies()])).unwrap();
         let bytes = encoded(&messages);
         assert_eq!(decoded(&bytes), Some(messages));
-        assert_eq!(&blake3::hash(&bytes).to_hex()[..16], "PINNED");
+        assert_eq!(&blake3::hash(&bytes).to_hex()[..16], "586dc50517e61ae0");
     }
 
     proptest! {

@@ -156,8 +156,8 @@ fn a_stop_that_cannot_write_fails_and_leaves_the_previous_file() {
     let Some(slapd) = Slapd::shared() else { return };
     let (site, dn) = (Site::new(slapd), slapd.add_user("full-disk", "right"));
     site.run(&dn);
-    let before = site.read("failures");
     let mut proxy = site.configuration.start();
+    let before = site.read("failures");
     // This fails every write as a full disk does, and needs no root.
     std::fs::create_dir(site.files.join("failures.new")).unwrap();
     assert_eq!(login(&proxy.endpoint(), &dn, "another"), 49);

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use super::servers::{Kind, ServerFields};
 use super::{discover, name};
 use crate::problem::Report;
-use crate::tree::quoted;
+use crate::tree::{quoted, without_password};
 use crate::{
     Config, Discover, RequestPasswordPolicy, SharingMode, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode,
 };
@@ -160,7 +160,7 @@ fn clear_text(report: &mut Report, path: &str, upstream: &Upstream) {
     report.problem(
         format!("{path}.tls.mode"),
         &[&format!("{path}.host"), &format!("{path}.insecureAllowCleartext")],
-        format!("passwords would go to {} in clear text", quoted(host)),
+        format!("passwords would go to {} in clear text", quoted(&without_password(host))),
         "write `tls: {mode: LDAPS}` or `{mode: StartTLS}`, or allow it with `insecureAllowCleartext: true`",
     );
 }

@@ -3,7 +3,7 @@
 use hashbrown::HashTable;
 use parking_lot::Mutex;
 
-use super::{Account, Failure};
+use super::{Account, FailedBind};
 use crate::stats::failed::Failed;
 use crate::store::NameKey;
 use crate::time::Tick;
@@ -16,12 +16,12 @@ const FAILURES_OF_UNKNOWN_NAMES: usize = FAILURES_PER_SHARD / 4;
 const LOGINS_PER_SHARD: usize = 8_192;
 
 #[derive(Default)]
-pub(super) struct Journal([Mutex<Shard>; SHARDS]);
+pub(super) struct Journal([Mutex<JournalShard>; SHARDS]);
 
 #[derive(Default)]
-struct Shard {
+struct JournalShard {
     logins: Vec<(Tick, NameKey)>,
-    failures: Vec<(Tick, NameKey, Failure)>,
+    failures: Vec<(Tick, NameKey, FailedBind)>,
     /// How many more failures of each name are wanted in this round.
     wanted: HashTable<(NameKey, u32)>,
     has_dropped: bool,
@@ -34,7 +34,7 @@ impl Journal {
         let shard = self.shard(name);
         let has_enough = shard.lock().wanted.find(name.table_hash(), |wanted| *wanted == (*name, 0)).is_some();
         if !has_enough {
-            let failure = account().map(|account| Failure { failed, account });
+            let failure = account().map(|account| FailedBind { failed, account });
             shard.lock().add(name, failure, now);
         }
     }
@@ -48,7 +48,7 @@ impl Journal {
     }
 
     /// Ends the round. Returns its failures, and whether some have found no room.
-    pub(super) fn take(&self, logins: &mut Vec<(Tick, NameKey)>) -> (Vec<(Tick, NameKey, Failure)>, bool) {
+    pub(super) fn take(&self, logins: &mut Vec<(Tick, NameKey)>) -> (Vec<(Tick, NameKey, FailedBind)>, bool) {
         let mut failures = Vec::new();
         let mut has_dropped = false;
         for shard in &self.0 {
@@ -62,13 +62,13 @@ impl Journal {
     }
 
     #[inline]
-    fn shard(&self, name: &NameKey) -> &Mutex<Shard> {
+    fn shard(&self, name: &NameKey) -> &Mutex<JournalShard> {
         &self.0[name.short() as usize % SHARDS]
     }
 }
 
-impl Shard {
-    fn add(&mut self, name: &NameKey, failure: Option<Failure>, now: Tick) {
+impl JournalShard {
+    fn add(&mut self, name: &NameKey, failure: Option<FailedBind>, now: Tick) {
         if let Some((_, wanted)) = self.wanted.find_mut(name.table_hash(), |(known, _)| known == name) {
             *wanted = wanted.saturating_sub(1);
         } else if self.wanted.len() < FAILURES_PER_SHARD {

@@ -41,7 +41,7 @@ pub struct Notice {
     pub order: Order,
     name: NameKey,
     /// `None` for a login.
-    failure: Option<Failure>,
+    failure: Option<FailedBind>,
 }
 
 /// The place of a bind among those of all members.
@@ -55,7 +55,7 @@ pub struct Order {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Failure {
+struct FailedBind {
     failed: Failed,
     account: Account,
 }
@@ -183,7 +183,7 @@ impl JointLockouts {
             };
             let Notice { order, name, failure } = due.remove();
             timeline.settled_until = timeline.settled_until.max(order.at);
-            let Some(Failure { failed, account }) = failure else {
+            let Some(FailedBind { failed, account }) = failure else {
                 self.lockouts.succeeded(&name, order.at);
                 continue;
             };
@@ -243,7 +243,7 @@ impl JointLockouts {
 }
 
 impl Timeline {
-    fn add_own(&mut self, member: NodeId, name: NameKey, failure: Option<Failure>, at: Tick) -> Notice {
+    fn add_own(&mut self, member: NodeId, name: NameKey, failure: Option<FailedBind>, at: Tick) -> Notice {
         self.last_number = self.last_number.wrapping_add(1);
         let order = Order { at, is_login: failure.is_none(), member, number: self.last_number };
         let notice = Notice { order, name, failure };
