@@ -10,6 +10,7 @@ use serde::Deserialize;
 struct Report {
     #[serde(default)]
     at_least: bool,
+    counted_since: Option<String>,
     total: Total,
     devices: Devices,
 }
@@ -35,7 +36,7 @@ struct Device {
 
 /// Summarizes the JSON of a report, or returns `None` if it cannot be parsed.
 pub fn summary(report: &str) -> Option<String> {
-    let Report { at_least, total: Total { refused, lockouts_prevented }, devices } =
+    let Report { at_least, counted_since, total: Total { refused, lockouts_prevented }, devices } =
         serde_json::from_str(report).ok()?;
     let bound = |is_lower: bool| if is_lower { "at least " } else { "" };
     let lockouts = match lockouts_prevented {
@@ -46,7 +47,10 @@ pub fn summary(report: &str) -> Option<String> {
     let accounts = devices.offenders.iter().map(|device| &device.name).collect::<BTreeSet<_>>().len();
     let accounts = if accounts == 1 { "1 account".to_owned() } else { format!("{accounts} accounts") };
     let accounts = format!("{}{accounts}", bound(devices.truncated));
-    Some(format!("7 days: {lockouts}{refused} failed binds kept from the directory, wrong passwords for {accounts}"))
+    let covered = counted_since.map(|since| format!(" (counted only since {since})")).unwrap_or_default();
+    Some(format!(
+        "7 days: {lockouts}{refused} failed binds kept from the directory, wrong passwords for {accounts}{covered}"
+    ))
 }
 
 #[cfg(test)]
@@ -68,6 +72,9 @@ mod tests {
         let full = r#"{"atLeast": true, "total": {"refused": 9, "lockoutsPrevented": 2},
             "devices": {"offenders": [{"name": "a"}], "truncated": true}}"#;
         assert_eq!(summary(full).map(|line| line.matches("at least").count()), Some(2));
+        let young =
+            r#"{"countedSince": "2026-12-17T14:07:00Z", "total": {"refused": 9}, "devices": {"offenders": []}}"#;
+        assert!(summary(young).is_some_and(|line| line.ends_with(" (counted only since 2026-12-17T14:07:00Z)")));
         assert_eq!(summary("{}"), None);
     }
 }
