@@ -8,7 +8,7 @@ use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{LDAP_PORT, Outcome, login};
 use bindproxy_tests::kubernetes::cluster::ADMIN_PORT;
 use bindproxy_tests::kubernetes::components::{CONTROL_PLANE, stop};
-use bindproxy_tests::kubernetes::extent::lasting;
+use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::installation::operators;
 use bindproxy_tests::kubernetes::{Clients, Pod, Upstream, alone_with_namespace, figures};
 use bindproxy_tests::scrape;
@@ -21,6 +21,9 @@ const RECONNECTED: Duration = Duration::from_secs(150);
 /// goes on where it was.
 #[test]
 fn without_the_api_server_everybody_serves() {
+    if !full_or_skip("the outage of the API server") {
+        return;
+    }
     alone_with_namespace("api-down", |namespace| {
         let cluster = namespace.cluster();
         if cluster.own_or_skip("the API server's end").is_none() {
@@ -57,7 +60,7 @@ fn without_the_api_server_everybody_serves() {
         assert_eq!(slapd.binds(&early), 1, "the pod that came back knows");
         learned_by_all(slapd, &pods, &late, 1);
         // Not a wait for something: the API server is away so long.
-        let away = lasting(Duration::from_secs(30), Duration::from_secs(120));
+        let away = Duration::from_secs(120);
         std::thread::sleep(away.saturating_sub(watch.elapsed()));
         let (status, _) = scrape::get(operator.address(ADMIN_PORT), "/livez").expect("the operator is there");
         assert_eq!(status, 200, "an operator that waits is alive");

@@ -13,6 +13,7 @@ use kube::api::Api;
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::{RELEASE, SYSTEM, cluster, repository};
+use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::kubectl::{kubectl, must};
 use bindproxy_tests::kubernetes::{
     Clients, Cluster, Namespace, Pod, Proxies, Upstream, alone_with_namespace, figures, released, with_namespace,
@@ -29,6 +30,9 @@ const CRD: &str = "bindproxies.bindproxy.io";
 /// other values.
 #[test]
 fn uninstall_reinstall_and_upgrade_leave_the_proxies_alone() {
+    if !full_or_skip("the reinstallation of the chart") {
+        return;
+    }
     changing_the_release("helm", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("helm", "right");
