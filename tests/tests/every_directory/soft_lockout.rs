@@ -172,8 +172,9 @@ mod slow {
         counted(together, 1, "together");
 
         lab.part(&[0, 1], &[2, 3, 4]);
+        // A member that still asks the other side gets no answer, and then makes an attempt of its own.
         wait::until_true("the partition to be noticed", PATIENCE, || {
-            lab.pods().iter().all(|pod| pod.peers("alive") < 4.0)
+            lab.pods().iter().map(|pod| pod.peers("alive")).eq([1.0, 1.0, 2.0, 2.0, 2.0])
         });
         guess(&lab.some(&[0, 1, 2, 3, 4]), parted, 8);
         counted(parted, 2, "parted");

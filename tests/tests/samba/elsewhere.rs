@@ -64,7 +64,8 @@ fn the_sum_at_the_pdc_emulator_is_known_under_all_names() {
     let Some(samba) = Samba::shared() else { return };
     let (dn, domain) = (add_user(samba, "summed"), Domain::around(samba));
     let [pdc, second, third] = domain.controllers();
-    let configuration = Configuration::in_front_of(&second).upstream("third", &third, "").upstream("pdc", &pdc, "");
+    let configuration =
+        Configuration::in_front_of(&second).upstream("third", &third, "").upstream("pdc", &pdc, "priority: 1");
     let reading = Reading::configured(configuration, ADMINISTRATOR, ADMINISTRATOR_PASSWORD);
     for name in [&dn, "EXAMPLE\\summed", "summed@example.test"] {
         assert_eq!(login(&reading.proxy.endpoint(), name, &format!("typo as {name}")), 49);
