@@ -13,7 +13,7 @@ use super::yard::Yard;
 use crate::process;
 
 /// How long a program has until it listens.
-const START_DEADLINE: Duration = Duration::from_secs(15);
+const START_DEADLINE: Duration = Duration::from_secs(60);
 /// How long a program has to end by itself.
 const STOP_DEADLINE: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(20);
