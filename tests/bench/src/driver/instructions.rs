@@ -1,10 +1,11 @@
-//! Counts the instructions of one operation with cachegrind. Unlike CPU time, they show a difference of one percent on a
+//! Counts the instructions of one operation with callgrind. Unlike CPU time, they show a difference of one percent on a
 //! busy machine.
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 use super::figure::{Figure, Target};
 use super::running::Running;
@@ -54,15 +55,17 @@ impl Bench {
         Ok(())
     }
 
-    /// Returns the instructions of one operation. A short run is subtracted, which has the same start and end.
+    /// Returns the instructions of one operation. A short run is subtracted, which has the same first operations.
     fn instructions(&self, program: &Path, operation: &Operation<'_>) -> Result<f64> {
         let Operation { behind, members, sections, prepare, load } = *operation;
         let of_run = |operations: u32| -> Result<f64> {
             let counts: Vec<_> =
-                (0..members).map(|number| self.yard.file(&format!("cachegrind-{number}.out"))).collect();
-            let proxies = systems::under_cachegrind(&self.yard, program, behind, sections, &counts)?;
+                (0..members).map(|number| self.yard.file(&format!("callgrind-{number}.out"))).collect();
+            let proxies = systems::under_callgrind(&self.yard, program, behind, sections, &counts)?;
             prepare(&proxies)?;
+            proxies.iter().try_for_each(|proxy| switch_counting(proxy, "on"))?;
             self.load_once(&proxies[0], &format!("{load} --conns 1 --operations {operations}"))?;
+            proxies.iter().try_for_each(|proxy| switch_counting(proxy, "off"))?;
             drop(proxies);
             counts.iter().map(|file| take_count(file)).sum()
         };
@@ -71,8 +74,16 @@ impl Bench {
     }
 }
 
+/// Start and stop are left out, because in a cluster they vary by more than thousands of operations cost.
+fn switch_counting(proxy: &Running, position: &str) -> Result<()> {
+    let output =
+        Command::new("vgdb").args([&format!("--pid={}", proxy.pid()), "instrumentation", position]).output()?;
+    ensure!(output.status.success(), "vgdb: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(())
+}
+
 fn take_count(file: &Path) -> Result<f64> {
-    let text = fs::read_to_string(file).context("cachegrind's counts")?;
+    let text = fs::read_to_string(file).context("callgrind's counts")?;
     fs::remove_file(file)?;
-    Ok(text.lines().find_map(|line| line.strip_prefix("summary: ")).context("no summary")?.trim().parse()?)
+    Ok(text.lines().find_map(|line| line.strip_prefix("totals: ")).context("no totals")?.trim().parse()?)
 }

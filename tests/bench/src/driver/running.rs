@@ -28,6 +28,10 @@ pub struct Running {
 }
 
 impl Running {
+    pub fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Starts the command and waits until it listens; what it writes goes to `NAME.log` in the yard.
     pub fn start(yard: &Yard, name: &'static str, address: SocketAddr, command: &mut Command) -> Result<Self> {
         let log = yard.file(&format!("{name}.log"));

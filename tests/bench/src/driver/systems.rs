@@ -56,7 +56,7 @@ pub fn bindproxy_with_one_worker(yard: &Yard, name: &'static str, behind: Behind
 }
 
 /// Up to three proxies with one worker, whose instructions are in the files `counts` after their end. Several are a cluster.
-pub fn under_cachegrind(
+pub fn under_callgrind(
     yard: &Yard,
     program: &Path,
     behind: Behind,
@@ -65,14 +65,14 @@ pub fn under_cachegrind(
 ) -> Result<Vec<Running>> {
     let cluster = Cluster::new(&yard.file("cluster"), "bench/cluster", counts.len());
     let start = |number: usize| {
-        let name = ["cachegrind", "second cachegrind", "third cachegrind"][number];
+        let name = ["callgrind", "second callgrind", "third callgrind"][number];
         let membership = if counts.len() > 1 { cluster.member(number).sections("") } else { String::new() };
         let mut command = Command::new("valgrind");
         command.args([
-            "--tool=cachegrind",
-            "--cache-sim=no",
+            "--tool=callgrind",
+            "--instr-atstart=no",
             "--fair-sched=yes",
-            &format!("--cachegrind-out-file={}", counts[number].display()),
+            &format!("--callgrind-out-file={}", counts[number].display()),
         ]);
         start_bindproxy(
             yard,
