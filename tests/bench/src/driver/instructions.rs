@@ -70,11 +70,14 @@ impl Bench {
             counts.iter().map(|file| take_count(file)).sum()
         };
         let more = (self.secs * OPERATIONS_A_SECOND).ceil() as u32;
-        Ok((of_run(SHORT_RUN + more)? - of_run(SHORT_RUN)?) / f64::from(more))
+        let long = of_run(SHORT_RUN + more)?;
+        let short = of_run(SHORT_RUN)?;
+        ensure!(long > short, "{}: the short run took {short} instructions, the long one {long}", program.display());
+        Ok((long - short) / f64::from(more))
     }
 }
 
-/// Start and stop are left out, because in a cluster they vary by more than thousands of operations cost.
+/// Only the time under load is counted, because joining and leaving a cluster differ from run to run.
 fn switch_counting(proxy: &Running, position: &str) -> Result<()> {
     let output =
         Command::new("vgdb").args([&format!("--pid={}", proxy.pid()), "instrumentation", position]).output()?;
