@@ -88,11 +88,18 @@ impl Process {
     pub fn freeze(&self) {
         rustix::process::kill_process_group(pid(self.child.id()), Signal::STOP).expect("stop the process group");
         // The other threads go on until one of them has taken the signal.
-        wait::until_true(&format!("{} to stand still", self.name), wait::PATIENCE, || {
-            let threads = std::fs::read_dir(format!("/proc/{}/task", self.child.id())).expect("read /proc");
-            let mut states = threads.flatten().flat_map(|thread| std::fs::read_to_string(thread.path().join("stat")));
-            states.all(|stat| stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['T', 'Z'])))
-        });
+        wait::until_true(&format!("{} to stand still", self.name), wait::PATIENCE, || self.are_threads_in(&['T', 'Z']));
+    }
+
+    /// Returns true if no thread is running or waiting for a processor.
+    pub fn is_asleep(&self) -> bool {
+        self.are_threads_in(&['S'])
+    }
+
+    fn are_threads_in(&self, states: &[char]) -> bool {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", self.child.id())).expect("read /proc");
+        let mut stats = threads.flatten().flat_map(|thread| std::fs::read_to_string(thread.path().join("stat")));
+        stats.all(|stat| stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(states)))
     }
 
     /// Continues after [`Process::freeze`].

@@ -15,7 +15,7 @@ fn a_password_that_a_transaction_sets_works_from_the_commit_on() {
     let (front, dn) = (proxy.endpoint(), slapd.add_user("committed", "former"));
     assert_eq!(login(&front, &dn, "stale"), 49);
     let mut transaction = Transaction::start(crowd::log_in(&front, ADMIN, ADMIN_PASSWORD));
-    transaction.write(&request::replace_password(&dn, "new"));
+    transaction.write(&slapd, &request::replace_password(&dn, "new"));
     assert_eq!(["new", "stale"].map(|password| login(&front, &dn, password)), [49; 2]);
     transaction.end(true);
     assert_eq!(["new", "stale", "stale"].map(|password| login(&front, &dn, password)), [0, 49, 49]);
@@ -29,7 +29,7 @@ fn an_aborted_transaction_forgets_nothing() {
     let (front, dn) = (proxy.endpoint(), slapd.add_user("aborted", "former"));
     assert_eq!(login(&front, &dn, "new"), 49);
     let mut transaction = Transaction::start(crowd::log_in(&front, ADMIN, ADMIN_PASSWORD));
-    transaction.write(&request::replace_password(&dn, "new"));
+    transaction.write(&slapd, &request::replace_password(&dn, "new"));
     transaction.end(false);
     assert_eq!(login(&front, &dn, "new"), 49);
     assert_eq!(slapd.binds(&dn), 1);

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use bindproxy_tests::group::{GROUPS, Group, rules};
 use bindproxy_tests::ldap::Connection;
+use bindproxy_tests::process;
 use bindproxy_tests::proxy::{self, Configuration, Proxy};
 use bindproxy_tests::request::{self, Change, Scope};
 use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
 use bindproxy_tests::wait::{self, Stopwatch};
-use bindproxy_tests::{ber, process};
+
+use crate::transaction::Transaction;
 
 pub(crate) const EVERYTHING: &str =
     "rules: [{name: all, base: 'dc=example,dc=org', ttlSeconds: 3600, negativeTTLSeconds: 3600}]";
@@ -102,16 +104,12 @@ fn a_failover_keeps_answers_but_not_beyond_their_time() {
 fn the_commit_of_a_transaction_invalidates_cached_answers() {
     let Some(slapd) = Slapd::start(&Settings::default()) else { return };
     let (group, proxy) = (Group::add(&slapd, "cache-transaction"), caching(&slapd, &rules("")));
-    let [mut writer, mut reader] = [(); 2].map(|()| group.client(&proxy.endpoint()));
-    let started = writer.ask(&request::extended("1.3.6.1.1.21.1", None));
-    let id = started.extended_value().unwrap_or_default();
-    assert_eq!(
-        writer.ask_with(&group.joining("second"), &[request::control("1.3.6.1.1.21.2", true, Some(id))]).code(),
-        0
-    );
+    let [writer, mut reader] = [(); 2].map(|()| group.client(&proxy.endpoint()));
+    let mut transaction = Transaction::start(writer);
+    transaction.write(&slapd, &group.joining("second"));
     group.until_cached(&mut reader, &slapd);
     assert_eq!(group.members(&mut reader), 1);
-    assert_eq!(writer.ask(&request::extended("1.3.6.1.1.21.3", Some(&ber::sequence(&[&ber::octets(id)])))).code(), 0);
+    transaction.end(true);
     assert_eq!(group.members(&mut reader), 2);
 }
 

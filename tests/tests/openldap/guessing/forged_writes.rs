@@ -14,7 +14,7 @@ use crate::transaction::Transaction;
 const BOOK: &str = "ou=book,ou=people,dc=example,dc=org";
 
 /// Writes to the entry of this user, or seems to.
-type Write = fn(&Endpoint, &str);
+type Write = fn(&Slapd, &Endpoint, &str);
 
 fn unlock(user: &str) -> Vec<u8> {
     request::modify(&Slapd::dn(user), &[(Change::Replace, "pwdAccountLockedTime", &[])])
@@ -33,17 +33,17 @@ fn under_the_id_of_an_abandoned_search(front: &Endpoint, write: &[u8]) {
     while client.frame().message_id() != 100 {}
 }
 
-fn in_a_transaction_that_a_bind_discards(front: &Endpoint, user: &str) {
+fn in_a_transaction_that_a_bind_discards(slapd: &Slapd, front: &Endpoint, user: &str) {
     let colleague = Slapd::dn("colleague");
     let mut discarded = Transaction::start(crowd::log_in(front, &colleague, RIGHT));
-    discarded.write(&unlock(user));
+    discarded.write(slapd, &unlock(user));
     assert_eq!(discarded.client.bind(&colleague, RIGHT), 0);
     let mut committed = Transaction::start(discarded.client);
-    committed.write(&request::modify(BOOK, &[(Change::Replace, "description", &[b"mine"])]));
+    committed.write(slapd, &request::modify(BOOK, &[(Change::Replace, "description", &[b"mine"])]));
     committed.end(true);
 }
 
-fn by_a_rename_in_an_address_book(front: &Endpoint, user: &str) {
+fn by_a_rename_in_an_address_book(_: &Slapd, front: &Endpoint, user: &str) {
     let mut colleague = crowd::log_in(front, &Slapd::dn("colleague"), RIGHT);
     front::add(&mut colleague, &format!("uid=card,{BOOK}"), &[("objectClass", "account")]);
     assert_eq!(colleague.ask(&request::modify_dn(&format!("uid=card;{BOOK}"), &format!("uid={user}"))).code(), 0);
@@ -51,13 +51,13 @@ fn by_a_rename_in_an_address_book(front: &Endpoint, user: &str) {
 }
 
 const WRITES: [(&str, Write); 5] = [
-    ("unlock", |front, user| under_the_id_of_an_abandoned_search(front, &unlock(user))),
-    ("password", |front, user| {
+    ("unlock", |_, front, user| under_the_id_of_an_abandoned_search(front, &unlock(user))),
+    ("password", |_, front, user| {
         under_the_id_of_an_abandoned_search(front, &request::replace_password(&Slapd::dn(user), "his"));
     }),
     ("transaction", in_a_transaction_that_a_bind_discards),
     ("rename", by_a_rename_in_an_address_book),
-    ("real", |front, user| assert_eq!(crowd::log_in(front, ADMIN, ADMIN_PASSWORD).ask(&unlock(user)).code(), 0)),
+    ("real", |_, front, user| assert_eq!(crowd::log_in(front, ADMIN, ADMIN_PASSWORD).ask(&unlock(user)).code(), 0)),
 ];
 
 /// Starts a site at which the reader cannot see the accounts whose names begin with `hidden`.
@@ -74,10 +74,10 @@ fn site() -> Option<Site> {
 }
 
 /// Writes before every second guess, so that the count before a prevented lock would never add up.
-fn guess_and_write(front: &Endpoint, user: &str, guesses: usize, write: Write) {
+fn guess_and_write(slapd: &Slapd, front: &Endpoint, user: &str, guesses: usize, write: Write) {
     for first in (0..guesses).step_by(2) {
         guess(front, &Slapd::dn(user), first..first + 2);
-        write(front, user);
+        write(slapd, front, user);
     }
 }
 
@@ -89,7 +89,7 @@ fn no_write_renews_the_allowance_or_ends_a_stop() {
     let mut guessed = Vec::new();
     for (user, write) in WRITES {
         let dn = site.add_known_account(user, &front);
-        guess_and_write(&front, user, 40, write);
+        guess_and_write(&site.slapd, &front, user, 40, write);
         if login_from(GUESSER, &front, &dn, RIGHT) == 0 {
             guessed.push(user);
         }
@@ -118,7 +118,7 @@ fn no_write_gives_an_attempt_to_an_account_that_the_reader_cannot_see_and_a_flus
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let dn = site.add_known_account("hidden", &front);
-    guess_and_write(&front, "hidden", 20, by_a_rename_in_an_address_book);
+    guess_and_write(&site.slapd, &front, "hidden", 20, by_a_rename_in_an_address_book);
     assert!(site.slapd.refused_binds(&dn) <= 3 && !site.slapd.locked(&dn), "{}", site.slapd.refused_binds(&dn));
 
     assert_eq!(login_from([127, 0, 0, 9].into(), &front, &dn, "takes the last attempt"), 49);

@@ -4,10 +4,10 @@ use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::pool::{self, Answer, End, SUCCESS};
 use bindproxy_tests::request::{self, Change, PROXIED_AUTHORIZATION};
 use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
-use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{ber, crowd};
 
 use super::fixture::{self, PEOPLE_LISTED, as_directly, list};
+use crate::transaction::wait_until_write_is_queued;
 
 const START_TRANSACTION: &str = "1.3.6.1.1.21.1";
 const IN_TRANSACTION: &str = "1.3.6.1.1.21.2";
@@ -62,10 +62,9 @@ fn each_pooled_connection_can_use_a_view() {
     each_connection(|_, connection| vec![pool::ask(connection, &list(), &controls)], &[(SUCCESS, 5)]);
 }
 
-/// slapd 2.5 crashes if a transaction ends before the thread that answered its write has logged that.
 fn write_in_transaction(slapd: &Slapd, connection: &mut Connection) -> Answer {
     let answer = pool::ask(connection, &describe("after"), &[request::control(IN_TRANSACTION, true, Some(b""))]);
-    wait::until_true("the log of the write", PATIENCE, || slapd.logged(" MOD dn=") == slapd.logged(" RESULT tag=103 "));
+    wait_until_write_is_queued(slapd);
     answer
 }
 
