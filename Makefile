@@ -33,6 +33,7 @@ check: ## formatting, lints of Rust and of scripts, documentation, dependency po
 	$(TIMED) "install shellcheck" .ci/packages <(echo shellcheck); \
 	$(TIMED) "shellcheck" .ci/shellcheck; \
 	$(TIMED) "layers of crates" .ci/layers; \
+	$(TIMED) "kinds of directories" .ci/kinds; \
 	$(TIMED) "cargo clippy" cargo clippy --locked --workspace --all-targets --all-features --keep-going -- -D warnings; \
 	RUSTDOCFLAGS="-D warnings" $(TIMED) "cargo doc" cargo doc --locked --workspace --all-features --no-deps; \
 	$(TIMED) "install cargo-deny" .ci/need cargo-deny; \

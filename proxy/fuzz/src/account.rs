@@ -9,13 +9,6 @@ use bindproxy_core::account::policy_discovery::{self, Configured};
 use bindproxy_core::account::{Directory, DirectoryTime, Kind, Lock, read};
 
 const NOW: DirectoryTime = DirectoryTime(1_800_000_000_000_000);
-const KINDS: [(Kind, bool); 5] = [
-    (Kind::OpenLdap, false),
-    (Kind::DirectoryServer389, false),
-    (Kind::FreeIpa, false),
-    (Kind::ActiveDirectory, false),
-    (Kind::ActiveDirectory, true),
-];
 
 /// The first line is a bind name, and each further one is `attribute: value`. The entry is read as an account, as its
 /// policy and as a rootDSE. Every search that follows from it is one that a directory can decode.
@@ -30,7 +23,7 @@ pub fn account(data: &[u8]) {
         &Configured { base_dns: Vec::new(), lockout: None, covers_hidden: false },
         NOW,
     ));
-    for (kind, is_samba) in KINDS {
+    for (kind, is_samba) in Kind::ALL.iter().map(|&kind| (kind, false)).chain([(Kind::ActiveDirectory, true)]) {
         let domain = Domain { dns: "corp.example".into(), netbios: "CORP".into(), is_samba, ..Domain::default() };
         let mut directory = Directory { base_dns: vec!["dc=corp".into()], domain, ..Directory::new(kind, None) };
         for (question, _) in policy_discovery::questions(&directory, &entry) {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::{Directory, DirectoryTime, Kind, policy_discovery, system_accounts};
+use bindproxy_core::account::{Directory, DirectoryTime, policy_discovery, system_accounts};
 use bindproxy_help_desk::api::{CheckFinding, CheckReport, CheckResult};
 use bindproxy_help_desk::words::rfc3339;
 use tokio::task::JoinError;
@@ -286,7 +286,7 @@ async fn hidden_system_accounts(
     directory: &Directory,
     limit: Duration,
 ) -> Option<CheckFinding> {
-    if directory.kind != Kind::FreeIpa {
+    if !directory.kind.has_system_accounts() {
         return None;
     }
     let base = directory.base_dns.first()?;

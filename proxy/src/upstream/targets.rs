@@ -178,7 +178,7 @@ impl Targets {
     /// low.
     pub fn counts_per_server(&self) -> bool {
         let kind = |target: &Arc<Target>| Some(self.reader.as_ref()?.directory(&target.name)?.kind);
-        self.list.len() > 1 && self.list.iter().any(|target| kind(target) == Some(Kind::ActiveDirectory))
+        self.list.len() > 1 && self.list.iter().any(|target| kind(target).is_some_and(Kind::counts_per_server))
     }
 
     /// Returns the server to which the binds of `name` go now, or `None` if all are down.

@@ -46,9 +46,13 @@ impl Grantee {
 
     /// Adds the attributes of people to those of the state.
     fn attributes<'a>(&'a self, kind: Kind, mut all: Vec<&'a str>) -> Vec<&'a str> {
+        // `sAMAccountName` is among the defaults.
+        let refuses_unknown_attributes = match kind {
+            Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa => true,
+            Kind::ActiveDirectory => false,
+        };
         for attribute in &self.attributes_of_people {
-            // It is among the defaults, and the others refuse a rule with an attribute that they do not know.
-            let is_foreign = kind != Kind::ActiveDirectory && attribute.eq_ignore_ascii_case("sAMAccountName");
+            let is_foreign = refuses_unknown_attributes && attribute.eq_ignore_ascii_case("sAMAccountName");
             if !is_foreign && !all.iter().any(|known| known.eq_ignore_ascii_case(attribute)) {
                 all.push(attribute);
             }
@@ -59,6 +63,8 @@ impl Grantee {
 
 /// Returns what to do at the directory so that the state of accounts can be read, and their owners be found.
 pub fn advice(kind: Kind, grantee: &Grantee) -> String {
+    const NEEDS_LOGIN: &str =
+        "shows accounts to no anonymous client: write directory.bindDN and directory.passwordFile";
     let reader = &grantee.name;
     let rule = rule(kind, grantee);
     let of_people = grantee.attributes(kind, Vec::new()).join(", ");
@@ -67,12 +73,8 @@ pub fn advice(kind: Kind, grantee: &Grantee) -> String {
             format!("load the overlay ppolicy, and put this rule before the others of the database (olcAccess): {rule}")
         }
         Kind::DirectoryServer389 => format!("add this to the entry above the accounts: aci: {rule}"),
-        Kind::FreeIpa | Kind::ActiveDirectory if reader.is_empty() => {
-            let product = if kind == Kind::FreeIpa { "FreeIPA" } else { "Active Directory" };
-            format!(
-                "{product} shows accounts to no anonymous client: write directory.bindDN and directory.passwordFile"
-            )
-        }
+        Kind::FreeIpa if reader.is_empty() => format!("FreeIPA {NEEDS_LOGIN}"),
+        Kind::ActiveDirectory if reader.is_empty() => format!("Active Directory {NEEDS_LOGIN}"),
         Kind::FreeIpa => format!(
             "check that it can read {of_people} of the users, and make {reader} a member of the role that these commands create: {rule}"
         ),
@@ -92,7 +94,9 @@ pub fn policy_advice(kind: Kind, grantee: &Grantee, is_default_missing: bool) ->
         Kind::DirectoryServer389 if is_default_missing => {
             format!("write lockoutPolicy, or add this to cn=config: aci: {}", configuration_rule(reader))
         }
-        _ if is_default_missing => format!("write lockoutPolicy, or {}", advice(kind, grantee)),
+        Kind::OpenLdap | Kind::FreeIpa | Kind::ActiveDirectory if is_default_missing => {
+            format!("write lockoutPolicy, or {}", advice(kind, grantee))
+        }
         Kind::ActiveDirectory => format!(
             "{COVER}, or let the account read the fine-grained password policies: dsacls \"CN=Password Settings \
              Container,CN=System,DOMAIN_DN\" /I:T /G \"{reader}:GR\""

@@ -1,7 +1,22 @@
-//! The kinds of directories whose accounts can be read.
+//! The kinds of directories whose accounts can be read, and the questions in which they differ.
+//!
+//! Ask a question of this file, or write an exhaustive `match`. A comparison would silently take its other branch for a
+//! new kind, so `make check` refuses it.
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Kind {
+macro_rules! kinds {
+    ($($(#[$doc:meta])* $name:ident,)+) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        pub enum Kind {
+            $($(#[$doc])* $name,)+
+        }
+
+        impl Kind {
+            pub const ALL: &[Self] = &[$(Self::$name),+];
+        }
+    };
+}
+
+kinds! {
     /// OpenLDAP with the ppolicy overlay.
     OpenLdap,
     DirectoryServer389,
@@ -62,9 +77,16 @@ impl Kind {
         }
     }
 
-    /// Returns true if an entry has the time of each failure, and loses them all at an unlock. A consumer has them only
-    /// once they have come back from its provider.
+    /// Returns true if an entry has the time of each failure, and loses them all at an unlock.
     pub(crate) fn lists_failures(self) -> bool {
+        match self {
+            Self::OpenLdap => true,
+            Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
+        }
+    }
+
+    /// Returns true if a server may be a consumer, which has a failure only once it has come back from the provider.
+    pub(crate) fn may_count_at_provider(self) -> bool {
         match self {
             Self::OpenLdap => true,
             Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
@@ -84,6 +106,55 @@ impl Kind {
         match self {
             Self::OpenLdap => true,
             Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
+        }
+    }
+
+    /// Returns true if a client may bind with a name that is no DN, as in `CORP\alice`.
+    pub(crate) fn takes_login_names(self) -> bool {
+        match self {
+            Self::ActiveDirectory => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => false,
+        }
+    }
+
+    /// Returns true if computers have accounts, whose class is derived from `person`.
+    pub(crate) fn has_computer_accounts(self) -> bool {
+        match self {
+            Self::ActiveDirectory => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => false,
+        }
+    }
+
+    /// Returns true if each account has a second DN below `cn=compat`.
+    pub(crate) fn has_compat_tree(self) -> bool {
+        match self {
+            Self::FreeIpa => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::ActiveDirectory => false,
+        }
+    }
+
+    /// Returns true if only Kerberos principals are locked, and applications have other accounts, below `cn=sysaccounts`.
+    pub fn has_system_accounts(self) -> bool {
+        match self {
+            Self::FreeIpa => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::ActiveDirectory => false,
+        }
+    }
+
+    /// Returns true if a filter can tell an absent attribute from a hidden one (see [`super::visible_entry`]).
+    pub fn can_prove_absence(self) -> bool {
+        match self {
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => true,
+            Self::ActiveDirectory => false,
+        }
+    }
+
+    /// Returns true if the answer to a bind never tells a missing account from a wrong password, and a new replica may
+    /// lack the account.
+    pub fn hides_missing_accounts(self) -> bool {
+        match self {
+            Self::DirectoryServer389 | Self::FreeIpa => true,
+            Self::OpenLdap | Self::ActiveDirectory => false,
         }
     }
 }

@@ -4,7 +4,6 @@ use bindproxy_codec::code;
 use bindproxy_codec::search::{Entry, Filter, Scope, Search, names};
 
 use super::directory::Directory;
-use super::kind::Kind;
 pub use super::login_name::LoginName;
 use super::{free_ipa, login_name, read};
 
@@ -25,7 +24,7 @@ impl Lookup {
     pub fn of(name: &[u8], directory: &Directory) -> Option<Self> {
         let domain = &directory.domain;
         let entry = |base: &str| Some(Self::Entry(entry_search(base, directory)));
-        if directory.kind != Kind::ActiveDirectory {
+        if !directory.kind.takes_login_names() {
             return entry(std::str::from_utf8(name).ok().filter(|name| name.contains('='))?);
         }
         let name = String::from_utf8_lossy(name);
@@ -57,7 +56,7 @@ impl Lookup {
 
 /// Returns the search for the account with this DN. It finds no entry that is no account.
 pub fn entry_search(dn: &str, directory: &Directory) -> Search {
-    let real = free_ipa::real_dn(dn).filter(|_| directory.kind == Kind::FreeIpa);
+    let real = free_ipa::real_dn(dn).filter(|_| directory.kind.has_compat_tree());
     let search = Search::of_entry(real.as_deref().unwrap_or(dn), &read::attributes(directory.kind));
     Search { filter: read::accounts(directory.kind), ..search }
 }
@@ -65,7 +64,7 @@ pub fn entry_search(dn: &str, directory: &Directory) -> Search {
 /// Returns true for an entry of FreeIPA's compat tree. Binds as it count at the real account, which [`entry_search`]
 /// finds by this DN.
 pub fn is_compat_entry(entry: &Entry, directory: &Directory) -> bool {
-    directory.kind == Kind::FreeIpa && free_ipa::real_dn(&entry.dn).is_some()
+    directory.kind.has_compat_tree() && free_ipa::real_dn(&entry.dn).is_some()
 }
 
 /// Returns the result code of a search, with "no such object" where Windows says that in its own way.
@@ -92,6 +91,7 @@ pub(super) fn is_dn(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::account::Kind;
     use crate::account::directory::Domain;
 
     fn base(name: &str, kind: Kind, is_samba: bool) -> Option<String> {

@@ -99,22 +99,21 @@ impl People {
         let longest = directory.policies.longest_lock().filter(|_| !directory.has_hidden_policy());
         let since = now.before(longest.unwrap_or_default().saturating_add(LOCK_MARGIN));
         let recent = |attribute| Filter::at_least(attribute, &since.generalized());
-        let (recent, any) = match directory.kind {
-            Kind::OpenLdap => (recent("pwdAccountLockedTime"), Filter::present("pwdAccountLockedTime")),
-            Kind::DirectoryServer389 => (recent("accountUnlockTime"), Filter::present("accountUnlockTime")),
+        let filters = match directory.kind {
+            Kind::OpenLdap => vec![recent("pwdAccountLockedTime"), Filter::present("pwdAccountLockedTime")],
+            Kind::DirectoryServer389 => vec![recent("accountUnlockTime"), Filter::present("accountUnlockTime")],
             Kind::FreeIpa => {
                 let fewest = directory.policy().map_or(1, |policy| policy.max_failures);
                 let any = Filter::at_least("krbLoginFailedCount", &fewest.to_string());
-                (Filter::all([any.clone(), recent("krbLastFailedAuth")]), any)
+                vec![Filter::all([any.clone(), recent("krbLastFailedAuth")]), any]
             }
+            // Unlike the others, it has no mark for a lock without an end. So older locks are over if all policies end them.
             Kind::ActiveDirectory => {
-                (Filter::at_least("lockoutTime", &since.file_time().to_string()), Filter::at_least("lockoutTime", "1"))
+                let recent = Filter::at_least("lockoutTime", &since.file_time().to_string());
+                if longest.is_some() { vec![recent] } else { vec![recent, Filter::at_least("lockoutTime", "1")] }
             }
         };
-        // The others also have marks for a lock without an end.
-        let are_older_ones_over = directory.kind == Kind::ActiveDirectory && longest.is_some();
-        let filters = [recent].into_iter().chain((!are_older_ones_over).then_some(any));
-        filters.flat_map(|filter| self.below(directory, filter, MAX_LOCKED_ACCOUNTS)).collect()
+        filters.into_iter().flat_map(|filter| self.below(directory, filter, MAX_LOCKED_ACCOUNTS)).collect()
     }
 
     /// Returns the search for the owner of a bind name, or `None` if it is not one of this directory.
@@ -144,9 +143,8 @@ impl People {
         Filter::any(spellings.iter().flat_map(|text| self.searched().map(move |attribute| matches(attribute, text))))
     }
 
-    /// In Active Directory, the class `computer` is derived from `person`.
     fn persons(&self, directory: &Directory, filters: impl IntoIterator<Item = Filter>) -> Vec<Search> {
-        let no_computer = (directory.kind == Kind::ActiveDirectory).then(|| !Filter::equals("objectClass", "computer"));
+        let no_computer = directory.kind.has_computer_accounts().then(|| !Filter::equals("objectClass", "computer"));
         let filters = [self.filter.clone()].into_iter().chain(no_computer).chain(filters);
         self.below(directory, Filter::all(filters), MAX_PEOPLE)
     }
@@ -158,7 +156,7 @@ impl People {
     fn attributes(&self, directory: &Directory) -> Vec<String> {
         let mut attributes = names(&read::attributes(directory.kind));
         attributes.push("mail".to_owned());
-        if directory.kind == Kind::ActiveDirectory {
+        if directory.kind.takes_login_names() {
             attributes.extend(names(OTHER_NAMES));
         }
         attributes.extend(self.searched().cloned());
@@ -196,7 +194,7 @@ impl OwnerSearch {
 /// Returns the names with which clients may bind as the account of an entry. The DN is the first.
 pub fn bind_names(entry: &Entry, directory: &Directory) -> Vec<String> {
     let mut names = vec![entry.dn.clone()];
-    if directory.kind == Kind::ActiveDirectory {
+    if directory.kind.takes_login_names() {
         names.extend(LoginName::all_of(entry, directory));
         names.extend(OTHER_NAMES.iter().filter_map(|attribute| entry.text(attribute)).map(str::to_owned));
     }

@@ -98,7 +98,10 @@ pub fn begin(root: &Entry, configured: &Configured, answered_at: DirectoryTime) 
             ..Domain::default()
         },
         readable: Err(if has_no_base(root, configured) { Unreadable::NoBase } else { Unreadable::NoEntry }),
-        tracks_passwords: matches!(kind, Kind::OpenLdap | Kind::ActiveDirectory),
+        tracks_passwords: match kind {
+            Kind::OpenLdap | Kind::ActiveDirectory => true,
+            Kind::DirectoryServer389 | Kind::FreeIpa => false,
+        },
         ..Directory::new(kind, configured.lockout)
     };
     directory.policies.configured_covers_hidden = configured.covers_hidden;
@@ -191,15 +194,19 @@ pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries:
     let policies = &mut directory.policies;
     match question {
         PolicyDiscoveryQuery::DefaultPolicy => {
-            let read = if directory.kind == Kind::ActiveDirectory {
-                if !directory.domain.is_samba {
-                    directory.domain.pdc_emulator = first.text(controller::PDC_EMULATOR).map(str::to_owned);
+            let read = match directory.kind {
+                Kind::ActiveDirectory => {
+                    if !directory.domain.is_samba {
+                        directory.domain.pdc_emulator = first.text(controller::PDC_EMULATOR).map(str::to_owned);
+                    }
+                    active_directory::policy(first, active_directory::DOMAIN_POLICY_ATTRIBUTES)
                 }
-                active_directory::policy(first, active_directory::DOMAIN_POLICY_ATTRIBUTES)
-            } else {
-                policies.ignores_references =
-                    directory_server_389::is_on(first, directory_server_389::LOCAL_POLICIES) == Some(false);
-                directory_server_389::global_policy(first)
+                Kind::DirectoryServer389 => {
+                    policies.ignores_references =
+                        directory_server_389::is_on(first, directory_server_389::LOCAL_POLICIES) == Some(false);
+                    directory_server_389::global_policy(first)
+                }
+                Kind::OpenLdap | Kind::FreeIpa => None,
             };
             policies.default_policy = read.map_or(DefaultPolicy::Unread, DefaultPolicy::Read);
         }
@@ -212,7 +219,11 @@ pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries:
             }
         }
         PolicyDiscoveryQuery::IpaConfig => {
-            if directory.kind == Kind::FreeIpa && first.has_value("ipaConfigString", "KDC:Disable Lockout") {
+            let is_lockout_off = match directory.kind {
+                Kind::FreeIpa => first.has_value("ipaConfigString", "KDC:Disable Lockout"),
+                Kind::OpenLdap | Kind::DirectoryServer389 | Kind::ActiveDirectory => false,
+            };
+            if is_lockout_off {
                 (policies.default_policy, policies.ignores_references) =
                     (DefaultPolicy::Read(Lockout::Never.into()), true);
             }
@@ -303,8 +314,10 @@ pub fn references(directory: &Directory) -> Vec<Search> {
 /// Returns the search for the settings of OpenLDAP that name the default policy, each in its only attribute.
 pub fn default_policy_search(directory: &Directory) -> Option<Search> {
     const DEFAULT: &str = "olcPPolicyDefault";
-    let searches = below(&["cn=config".to_owned()], &Filter::present(DEFAULT), &[DEFAULT], MAX_POLICIES);
-    searches.into_iter().find(|_| directory.kind == Kind::OpenLdap)
+    match directory.kind {
+        Kind::OpenLdap => below(&["cn=config".to_owned()], &Filter::present(DEFAULT), &[DEFAULT], MAX_POLICIES).pop(),
+        Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory => None,
+    }
 }
 
 /// Works out the default policy from those that were read. `reported` are the DNs that [`default_policy_search`] has found.

@@ -47,7 +47,10 @@ pub fn accounts(kind: Kind) -> Filter {
 
 /// Matches accounts by their class alone, for which directories have an index.
 pub(super) fn usual_accounts(kind: Kind) -> Filter {
-    let own: &[&str] = if kind == Kind::OpenLdap { &[] } else { &["nsPerson", "nsAccount"] };
+    let own: &[&str] = match kind {
+        Kind::OpenLdap | Kind::ActiveDirectory => &[],
+        Kind::DirectoryServer389 | Kind::FreeIpa => &["nsPerson", "nsAccount"],
+    };
     let classes = ["person", "account", "posixAccount", "shadowAccount", "simpleSecurityObject"].iter().chain(own);
     Filter::any(classes.map(|class| Filter::equals("objectClass", class)))
 }
@@ -144,7 +147,8 @@ pub fn state(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Result
 
 /// Reads the state of an account as far as it can be seen.
 pub fn reading(visible: VisibleEntry<'_>, directory: &Directory, now: DirectoryTime) -> Result<Reading, Unreadable> {
-    let is_exempt = directory.kind == Kind::FreeIpa && !visible.entry.has_value("objectClass", free_ipa::PRINCIPAL);
+    let is_exempt =
+        directory.kind.has_system_accounts() && !visible.entry.has_value("objectClass", free_ipa::PRINCIPAL);
     let kind = if is_exempt { Kind::DirectoryServer389 } else { directory.kind };
     let policy = if is_exempt { exempt(directory) } else { applied(visible, directory) };
     let EntryFacts {
@@ -201,15 +205,25 @@ pub fn reading(visible: VisibleEntry<'_>, directory: &Directory, now: DirectoryT
 fn applied(visible: VisibleEntry<'_>, directory: &Directory) -> AppliedPolicy {
     let attribute = reference(directory.kind);
     let reference = match visible.entry.text(attribute) {
-        Some(dn) if directory.kind == Kind::FreeIpa && free_ipa::is_global_policy(&policy::folded(dn)) => {
+        Some(dn) if is_default_policy(dn, directory.kind) => {
             directory.policies.get(dn).map_or(PolicyReference::Default, |_| PolicyReference::Named(dn))
         }
         Some(dn) => PolicyReference::Named(dn),
-        None if visible.hides(attribute) && directory.kind == Kind::OpenLdap => PolicyReference::OneOfListed,
-        None if visible.hides(attribute) => PolicyReference::Hidden,
+        None if visible.hides(attribute) => match directory.kind {
+            Kind::OpenLdap => PolicyReference::OneOfListed,
+            Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory => PolicyReference::Hidden,
+        },
         None => PolicyReference::Default,
     };
     directory.policies.applied(reference, directory.lockout)
+}
+
+/// At some directories, an account also names the default policy, for which the written one stands.
+fn is_default_policy(dn: &str, kind: Kind) -> bool {
+    match kind {
+        Kind::FreeIpa => free_ipa::is_global_policy(&policy::folded(dn)),
+        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::ActiveDirectory => false,
+    }
 }
 
 /// FreeIPA leaves the lockout of 389 DS off, so nothing locks its system accounts.

@@ -23,7 +23,10 @@ pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLoc
             no_rights(format!("{gap}, so softLockout cannot keep to it; {advice}"))
         }
         (Ok(()), None | Some(UnprotectedReason::HiddenPolicy | UnprotectedReason::ReadOnlyController)) => {
-            let tracks = directory.tracks_passwords || kind != Kind::DirectoryServer389;
+            let tracks = match kind {
+                Kind::DirectoryServer389 => directory.tracks_passwords,
+                Kind::OpenLdap | Kind::FreeIpa | Kind::ActiveDirectory => true,
+            };
             let mut remarks = Vec::from_iter((!tracks).then(|| untracked(soft_lockout)));
             remarks.extend(directory.is_read_only().then(|| read_only(soft_lockout)));
             remarks.extend(has_other_domains(directory, soft_lockout).then(other_domains));

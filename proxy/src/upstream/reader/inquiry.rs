@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bindproxy_core::account::lookup::{self, Lookup};
 use bindproxy_core::account::read::{self, Reading};
 use bindproxy_core::account::visible_entry::{self, VisibleEntry};
-use bindproxy_core::account::{Directory, DirectoryTime, Kind, Unreadable};
+use bindproxy_core::account::{Directory, DirectoryTime, Unreadable};
 use bindproxy_core::time::ProcessTick;
 
 use super::{Answer, ReadError, Reader, access};
@@ -151,7 +151,7 @@ impl Inquiry<'_> {
         let (kind, mut policy) = (self.directory.kind, None);
         if let Some(entry) = entry {
             let missing = visible_entry::missing(entry, read::policy_attributes(kind));
-            if kind == Kind::ActiveDirectory || self.lacks(entry, &missing).await? {
+            if !kind.can_prove_absence() || self.lacks(entry, &missing).await? {
                 policy = read::policy(entry, kind);
             }
         }

@@ -75,7 +75,10 @@ impl Inquiry<'_> {
     }
 
     async fn follow_references(&mut self) -> Result<(), ReadError> {
-        let seconds = if self.directory.kind == Kind::ActiveDirectory { MIN_TIME_LIMIT_SECONDS } else { 1 };
+        let seconds = match self.directory.kind {
+            Kind::ActiveDirectory => MIN_TIME_LIMIT_SECONDS,
+            Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa => 1,
+        };
         for search in policy_discovery::references(&self.directory) {
             if self.reader.left(self.deadline) < TIME_FOR_A_SCAN {
                 break;

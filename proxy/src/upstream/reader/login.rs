@@ -114,7 +114,7 @@ impl Reader {
         let Some(login) = self.login.as_ref().filter(|_| !self.surveys.lock().is_empty()) else {
             return CheckLogin::Unknown;
         };
-        let hides_missing = matches!(self.kind_of_any_server(), Some(Kind::DirectoryServer389 | Kind::FreeIpa));
+        let hides_missing = self.kind_of_any_server().is_some_and(Kind::hides_missing_accounts);
         match self.log_in(connection, self.deadline(limit)).await {
             Ok(()) => CheckLogin::Accepted,
             Err(ReadError::CredentialsRefused(refusal)) if refusal.is_of_missing_account() => CheckLogin::NoAccount,
@@ -269,17 +269,18 @@ impl Reader {
     ) -> Result<bool, ReadError> {
         let root = self.search(connection, Search::of_entry("", policy_discovery::ROOT), deadline).await?;
         let kind = root.entries.first().map_or_else(|| self.kind_of_any_server(), policy_discovery::kind);
-        let code = match kind {
-            Some(Kind::ActiveDirectory) | None => return Ok(false),
-            Some(Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa) => {
-                self.search(connection, Search::of_entry(name, &["1.1"]), deadline).await?.code
+        let search = Search::of_entry(name, &["1.1"]);
+        match kind {
+            Some(Kind::ActiveDirectory) | None => Ok(false),
+            Some(Kind::DirectoryServer389 | Kind::FreeIpa) => {
+                Ok(self.search(connection, search, deadline).await?.code == code::NO_SUCH_OBJECT)
             }
-        };
-        if kind != Some(Kind::OpenLdap) {
-            return Ok(code == code::NO_SUCH_OBJECT);
+            // slapd also denies an entry that it hides, but it sends the policy control for every entry that it has.
+            Some(Kind::OpenLdap) => {
+                let code = self.search(connection, search, deadline).await?.code;
+                let lacks_control = self.asks_for_policy && verdict.is_some_and(|it| !it.has_password_policy_control());
+                Ok(lacks_control && matches!(code, code::NO_SUCH_OBJECT | code::UNWILLING_TO_PERFORM))
+            }
         }
-        // slapd also denies an entry that it hides, but it sends the policy control for every entry that it has.
-        let lacks_control = self.asks_for_policy && verdict.is_some_and(|it| !it.has_password_policy_control());
-        Ok(lacks_control && matches!(code, code::NO_SUCH_OBJECT | code::UNWILLING_TO_PERFORM))
     }
 }

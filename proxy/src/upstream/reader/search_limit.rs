@@ -30,12 +30,14 @@ pub enum SearchLimit {
 impl SearchLimit {
     /// Returns the limit that a result code stands for at this kind of directory.
     pub(super) fn of(code: u32, kind: Kind) -> Option<Self> {
-        match (code, kind) {
-            (TIME_LIMIT_EXCEEDED, _) => Some(Self::Time),
-            (ADMIN_LIMIT_EXCEEDED, Kind::DirectoryServer389 | Kind::FreeIpa) => Some(Self::LookThrough),
-            (ADMIN_LIMIT_EXCEEDED, Kind::OpenLdap) => Some(Self::Unchecked),
-            (ADMIN_LIMIT_EXCEEDED, Kind::ActiveDirectory) => Some(Self::Administrative),
-            _ => None,
+        if code == TIME_LIMIT_EXCEEDED {
+            return Some(Self::Time);
         }
+        let administrative = match kind {
+            Kind::DirectoryServer389 | Kind::FreeIpa => Self::LookThrough,
+            Kind::OpenLdap => Self::Unchecked,
+            Kind::ActiveDirectory => Self::Administrative,
+        };
+        (code == ADMIN_LIMIT_EXCEEDED).then_some(administrative)
     }
 }

@@ -80,9 +80,9 @@ impl ModelDirectory {
     }
 
     pub(super) fn change(&mut self, password: Password, now: Tick) {
-        self.former = Some(self.right).filter(|former| self.kind == Kind::ActiveDirectory && *former != password);
+        self.former = Some(self.right).filter(|former| self.kind.spares_former_password() && *former != password);
         self.undated = (self.distortion == Distortion::LateDate).then_some((self.version, self.changed));
-        let is_same_second = self.kind != Kind::ActiveDirectory && self.changed.0 / 1_000 == now.0 / 1_000;
+        let is_same_second = self.kind.dates_changes_by_the_second() && self.changed.0 / 1_000 == now.0 / 1_000;
         (self.right, self.version, self.changed) = (password, self.version + u64::from(!is_same_second), now);
         if !self.kind.keeps_failures_after_change() {
             (self.failures, self.last_failure, self.is_counting) = (0, None, false);
@@ -110,14 +110,16 @@ impl ModelDirectory {
             self.local_failures[member] += u32::from(self.distortion == Distortion::ControllerForEachMember);
             self.first_failure = self.first_failure.filter(|_| self.failures(now) > 0).or(Some(now));
             (self.failures, self.last_failure) = (self.failures(now) + 1, Some(now));
-            self.is_counting = matches!(self.kind, Kind::DirectoryServer389 | Kind::FreeIpa);
+            self.is_counting = self.kind.counts_after_answering();
             self.is_locked = self.failures >= self.threshold;
         }
-        let verdict = if self.kind == Kind::ActiveDirectory && !is_right {
-            Verdict::of_active_directory()
-        } else {
-            let answer = build::bind_response(1, if is_right { code::SUCCESS } else { code::INVALID_CREDENTIALS }, "");
-            Verdict::from_response(&answer, &frame::peek(&answer, usize::MAX).unwrap().unwrap()).unwrap()
+        let verdict = match self.kind {
+            Kind::ActiveDirectory if !is_right => Verdict::of_active_directory(),
+            Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory => {
+                let answer =
+                    build::bind_response(1, if is_right { code::SUCCESS } else { code::INVALID_CREDENTIALS }, "");
+                Verdict::from_response(&answer, &frame::peek(&answer, usize::MAX).unwrap().unwrap()).unwrap()
+            }
         };
         (Outcome::Verdict { verdict, upstream: "dc".into() }, is_right)
     }
@@ -150,7 +152,10 @@ impl ModelDirectory {
                 Distortion::OnlyModifyTimestamp => PasswordChange::Entry(time(changed)),
                 _ => PasswordChange::Password(time(changed)),
             },
-            last_write: (self.kind == Kind::DirectoryServer389).then(|| time(self.changed)),
+            last_write: match self.kind {
+                Kind::DirectoryServer389 => Some(time(self.changed)),
+                Kind::OpenLdap | Kind::FreeIpa | Kind::ActiveDirectory => None,
+            },
             failures: Some(failures.saturating_sub(is_late.into())),
             last_failure: self.last_failure.filter(|_| !is_late).map(time),
             doubtful_failures: 0,

@@ -30,6 +30,8 @@ mod twin;
 mod walk;
 mod world;
 
+use std::collections::BTreeMap;
+
 use self::directory::Distortion;
 use self::world::Action::{
     self, Change, Device, FailureElsewhere, Flush, Guess, LongPause, Owner, Pause, ResetCount, Restart,
@@ -63,20 +65,23 @@ fn base_world(kind: Kind, threshold: u32) -> World {
 
 /// Checks a scenario at each kind of directory and each threshold. `world` makes it from the base world.
 fn check(name: &str, world: impl Fn(World) -> Option<World>) -> owner::Needed {
-    let kinds = [Kind::OpenLdap, Kind::ActiveDirectory, Kind::DirectoryServer389, Kind::FreeIpa];
-    let all = kinds.into_iter().flat_map(|kind| (2..=5).map(move |threshold| (kind, threshold)));
+    let all = Kind::ALL.iter().flat_map(|&kind| (2..=5).map(move |threshold| (kind, threshold)));
     let few = [(Kind::OpenLdap, 5), (Kind::ActiveDirectory, 4), (Kind::FreeIpa, 3)];
     let chosen = all.filter(|world| is_large() || few.contains(world));
     let (mut worlds, mut states, mut broken, mut needed) = (0, 0, Vec::new(), owner::Needed::new());
+    let mut by_kind = BTreeMap::new();
     for world in chosen.filter_map(|(kind, threshold)| world(base_world(kind, threshold))) {
         worlds += 1;
         match world.check(&mut needed) {
-            Ok(count) => states += count,
+            Ok(count) => {
+                states += count;
+                *by_kind.entry(format!("{:?}", world.kind)).or_insert(0) += count;
+            }
             Err(story) => broken.push(story),
         }
     }
     assert!(broken.is_empty(), "{}", broken.join("\n"));
-    println!("{name}: {worlds} worlds, {states} states; exceptions needed: {needed:?}");
+    println!("{name}: {worlds} worlds, {states} states {by_kind:?}; exceptions needed: {needed:?}");
     assert!(states > 100, "{states}");
     needed
 }
@@ -181,7 +186,10 @@ fn promises_hold_when_two_changes_come_within_a_second() {
 
 /// Returns the world with a distortion that only 389 DS has. It takes the place of one kind at each threshold.
 fn at_389(world: World, distortion: Distortion) -> Option<World> {
-    (world.kind == Kind::FreeIpa).then_some(World { kind: Kind::DirectoryServer389, distortion, ..world })
+    match world.kind {
+        Kind::FreeIpa => Some(World { kind: Kind::DirectoryServer389, distortion, ..world }),
+        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::ActiveDirectory => None,
+    }
 }
 
 #[test]

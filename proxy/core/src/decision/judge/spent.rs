@@ -120,7 +120,8 @@ impl FailureCount<'_> {
     }
 
     fn may_be_at_provider(&self, failed: &FailedAttempt) -> bool {
-        failed.shown_by.is_none() && self.state.is_some_and(|it| it.failures.is_some() && it.directory.lists_failures())
+        failed.shown_by.is_none()
+            && self.state.is_some_and(|it| it.failures.is_some() && it.directory.may_count_at_provider())
     }
 
     /// Returns true if the counter that was read may lack this failure, so that the members must count it themselves.
