@@ -95,10 +95,11 @@ stories: ## owners, stale devices and guessers at five directories: the promises
 	@$(TELL_TIMES); \
 	.ci/need cargo cc; \
 	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES); \
+	$(if $(findstring opendj,$(DIRECTORY)),.ci/packages tests/directories/packages.txt; tests/directories/install.sh opendj;) \
 	$(TIMED) "build" cargo build --locked --package bindproxy --bins; \
 	export BINDPROXY_STORIES_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_STORIES_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)); \
 	$(TIMED) "stories" cargo test --locked --package bindproxy-tests --test stories -- --nocapture --test-threads 9 \
-	  $(if $(filter file,$(origin DIRECTORY)),seeded::,$(addprefix seeded::,$(DIRECTORY)))
+	  $(if $(filter file,$(origin DIRECTORY)),seeded::,--include-ignored $(addprefix seeded::,$(DIRECTORY)))
 
 sick: ## one of two or three real servers gets sick, and all clients must be served again (MINUTES=5, SEED=7 DIRECTORY=openldap)
 	@.ci/need cargo cc
@@ -141,7 +142,7 @@ large-site: ## 100,000 accounts, three members and 10,000 stale phones: the help
 
 SERVERS ?= opendj apacheds glauth
 # With --workspace the dependencies have the same features as in `make test`, and are not built again.
-directories: ## Alice's story and 2,000 logins at real OpenDJ, ApacheDS and GLAuth, beside the direct path (MINUTES=10, SERVERS=glauth)
+directories: ## Alice's story and 2,000 logins at real OpenDJ, ApacheDS and GLAuth, and all protections at OpenDJ, beside the direct path (MINUTES=10, SERVERS=glauth)
 	@.ci/need cargo cc
 	@.ci/packages tests/directories/packages.txt
 	@tests/directories/install.sh $(SERVERS)

@@ -265,3 +265,15 @@ jobs:
       - *checkout
       - *rust
       - run: make ${{ matrix.target }} MINUTES=30
+
+  directories:
+    if: *nightly
+    runs-on: ubuntu-latest
+    container: *real-servers
+    timeout-minutes: 150
+    steps:
+      - *packages
+      - *checkout
+      - *rust
+      - run: make directories SERVERS=opendj
+      - run: make stories DIRECTORY="opendj help_desk_at_opendj" MINUTES=20

@@ -29,7 +29,7 @@ pub fn account(data: &[u8]) {
         for (question, _) in policy_discovery::questions(&directory, &entry) {
             policy_discovery::learn(&mut directory, question, std::slice::from_ref(&entry), NOW);
         }
-        directory.policies.add(&entry.dn, read::policy(&entry, kind));
+        directory.policies.add(&entry.dn, read::policy(&entry, &directory));
         policy_discovery::resolve_default_policy(&mut directory, &[]);
         let mut searches = people.locked(&directory, NOW);
         match Lookup::of(name, &directory) {

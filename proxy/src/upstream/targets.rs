@@ -173,12 +173,10 @@ impl Targets {
         (self.policy.strategy == Strategy::Affinity && !name.is_empty()).then(|| NameHash::of(name))
     }
 
-    /// Returns true if there are several servers of an Active Directory. Each domain controller has its own
-    /// `badPwdCount`, and the failures add up at the PDC emulator, so the count that is read at one of them may be too
-    /// low.
-    pub fn counts_per_server(&self) -> bool {
+    /// Returns true if there are several servers, of a kind that [pins accounts](Kind::pins_accounts).
+    pub fn pins_accounts(&self) -> bool {
         let kind = |target: &Arc<Target>| Some(self.reader.as_ref()?.directory(&target.name)?.kind);
-        self.list.len() > 1 && self.list.iter().any(|target| kind(target).is_some_and(Kind::counts_per_server))
+        self.list.len() > 1 && self.list.iter().any(|target| kind(target).is_some_and(Kind::pins_accounts))
     }
 
     /// Returns the server to which the binds of `name` go now, or `None` if all are down.
@@ -194,7 +192,7 @@ impl Targets {
         reachable: impl Fn(&Target) -> bool,
     ) -> Vec<&Arc<Target>> {
         let has_soft_lockout = self.reader.as_ref().is_some_and(|reader| reader.soft_lockout.is_some());
-        if let Some(account) = account.filter(|_| has_soft_lockout && self.counts_per_server()) {
+        if let Some(account) = account.filter(|_| has_soft_lockout && self.pins_accounts()) {
             let order = |is_usable| self.order(Some(NameHash::of_account(account)), 0, is_usable);
             return Vec::from_iter(order(TargetState::is_healthy).chain(order(|_| true)).find(|it| reachable(it)));
         }

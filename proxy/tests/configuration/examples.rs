@@ -42,15 +42,22 @@ fn every_example_is_accepted_without_a_warning() {
         seen.push(name);
     }
     seen.sort();
-    let expected =
-        ["389ds.yaml", "active-directory.yaml", "freeipa.yaml", "minimal.yaml", "openldap.yaml", "sidecar.yaml"];
+    let expected = [
+        "389ds.yaml",
+        "active-directory.yaml",
+        "freeipa.yaml",
+        "minimal.yaml",
+        "opendj.yaml",
+        "openldap.yaml",
+        "sidecar.yaml",
+    ];
     assert_eq!(seen, expected);
 }
 
 #[test]
 fn the_example_of_each_directory_is_complete() {
     let folder = furnished();
-    for name in ["openldap", "389ds", "active-directory", "freeipa"] {
+    for name in ["openldap", "389ds", "active-directory", "freeipa", "opendj"] {
         let text = fs::read_to_string(deploy().join(format!("examples/{name}.yaml"))).unwrap();
         let config = folder.load(&text).unwrap().config;
         let has_login = config.status_page.expect(name).login.is_some();

@@ -3,12 +3,13 @@
 use std::process::Command;
 use std::sync::LazyLock;
 
+use bindproxy_tests::fetched::{self, JAVA_OPTIONS, START_LIMIT, replaced};
 use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::ports;
 use bindproxy_tests::process::{self, Process};
 use bindproxy_tests::scratch::Scratch;
 
-use crate::directory::{self, Directory, JAVA_OPTIONS, MAX_FAILURES, START_LIMIT, replaced};
+use crate::directory::{self, Directory, MAX_FAILURES};
 
 const PEOPLE: &str = "ou=people,dc=example,dc=com";
 
@@ -24,7 +25,7 @@ struct ApacheDs {
 
 impl ApacheDs {
     fn start() -> Self {
-        let jar = directory::installed("apacheds");
+        let jar = fetched::installed("apacheds");
         let scratch = Scratch::new("apacheds");
         let address = ports::free_address();
 

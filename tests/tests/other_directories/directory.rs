@@ -1,11 +1,7 @@
 //! What the stories need of a server, and what the three have in common.
 
-use std::path::PathBuf;
-use std::process::Command;
-use std::time::Duration;
-
 use bindproxy_tests::ldap::{Connection, Endpoint};
-use bindproxy_tests::{process, request};
+use bindproxy_tests::request;
 
 /// Failed binds after which every server here locks.
 pub const MAX_FAILURES: usize = 5;
@@ -20,12 +16,6 @@ pub const STAFF: [&str; 8] = ["carol", "dave", "erin", "frank", "grace", "heidi"
 pub const ALICES: [&str; 2] = ["alice-direct", "alice"];
 pub const TYPISTS: [&str; 2] = ["bob-direct", "bob"];
 
-/// A Java server starts in seconds on an idle machine, and in a minute on a busy one.
-pub const START_LIMIT: Duration = Duration::from_secs(300);
-
-/// Without the optimising compiler, a short run takes much less CPU.
-pub const JAVA_OPTIONS: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-Xmx512m"];
-
 /// A running server that has all [`users`].
 pub trait Directory: Sync {
     /// Whether it is known to fail some right logins without any proxy.
@@ -39,14 +29,6 @@ pub trait Directory: Sync {
 
 pub fn users() -> impl Iterator<Item = &'static str> {
     STAFF.into_iter().chain(ALICES).chain(TYPISTS)
-}
-
-/// Returns the file of a server that `install.sh` has put into the cache.
-pub fn installed(server: &str) -> PathBuf {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/directories/install.sh");
-    let path = PathBuf::from(process::run(Command::new(script).args(["--path", server])).trim());
-    assert!(path.exists(), "{} is not there: run `make directories`", path.display());
-    path
 }
 
 /// Adds the entry `people` and all [`users`] below it.
@@ -67,10 +49,4 @@ pub fn add_people(admin: &mut Connection, people: &str) {
         ));
         assert_eq!(answer.code(), 0, "add {user}: {answer:?}");
     }
-}
-
-/// Replaces `old` in a server's default configuration, where it must occur.
-pub fn replaced(configuration: &str, old: &str, new: &str) -> String {
-    assert!(configuration.contains(old), "the default configuration has no {old:?}");
-    configuration.replace(old, new)
 }

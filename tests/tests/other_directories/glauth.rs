@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 use std::process::Command;
 
+use bindproxy_tests::fetched::{self, START_LIMIT};
 use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::ports;
 use bindproxy_tests::process::Process;
@@ -14,7 +15,7 @@ use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::scratch::Scratch;
 
-use crate::directory::{self, Directory, MAX_FAILURES, PASSWORD, STAFF, START_LIMIT};
+use crate::directory::{self, Directory, MAX_FAILURES, PASSWORD, STAFF};
 use crate::logins::DIRECT_SOURCE;
 
 /// The SHA-256 of [`PASSWORD`].
@@ -91,7 +92,7 @@ gidnumber = 5000
         }
         let mut process = Process::start(
             "GLAuth",
-            Command::new(directory::installed("glauth")).arg("-c").arg(scratch.write("glauth.cfg", text)),
+            Command::new(fetched::installed("glauth")).arg("-c").arg(scratch.write("glauth.cfg", text)),
             &scratch.join("log"),
         );
         let endpoint = Endpoint::tcp(address);

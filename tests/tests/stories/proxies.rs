@@ -118,7 +118,8 @@ fn configuration(setup: &Setup, kind: Kind, servers: &[Endpoint], reader: &str, 
         configuration = configuration.section("spraying", &format!("mode: Refuse, names: {SPRAYED_NAMES}"));
     }
     if setup.is_policy_written {
-        let window = setup.policy.window_seconds.unwrap_or(if kind == Kind::OpenLdap { 0 } else { HOUR });
+        let window =
+            setup.policy.window_seconds.unwrap_or(if matches!(kind, Kind::OpenLdap | Kind::OpenDj) { 0 } else { HOUR });
         let (failures, lock) = (setup.policy.threshold, setup.policy.lock_seconds.unwrap_or(0));
         let fields = format!("maxFailures: {failures}, windowSeconds: {window}, lockoutSeconds: {lock}");
         configuration = configuration.section("lockoutPolicy", &fields);

@@ -50,6 +50,18 @@ fn three_controllers() {
 }
 
 #[test]
+#[ignore = "needs a server that `make stories DIRECTORY=opendj` installs"]
+fn opendj() {
+    promises_hold(directory::of(Kind::OpenDj), "opendj", 4_944_000..4_944_048);
+}
+
+#[test]
+#[ignore = "needs a server that `make stories DIRECTORY=opendj` installs"]
+fn help_desk_at_opendj() {
+    answers_are_true(Kind::OpenDj, "help_desk_at_opendj", 6_503_000..6_503_004);
+}
+
+#[test]
 fn help_desk_at_openldap() {
     answers_are_true(Kind::OpenLdap, "help_desk_at_openldap", 652_000_330..652_000_342);
 }
@@ -166,7 +178,7 @@ fn play_round(directory: &'static dyn Directory, seeds: Range<u64>) -> Vec<(u64,
     // With more, the five directories together can starve on two cores. Samba serves one client after the other.
     let at_once = match directory.kind() {
         Kind::OpenLdap => 12,
-        Kind::DirectoryServer389 | Kind::FreeIpa => 8,
+        Kind::DirectoryServer389 | Kind::FreeIpa | Kind::OpenDj => 8,
         Kind::Samba | Kind::ThreeControllers => 4,
     };
     thread::scope(|scope| {

@@ -14,6 +14,7 @@ pub(crate) enum Kind {
     OpenLdap,
     DirectoryServer389,
     FreeIpa,
+    OpenDj,
     Samba,
     ThreeControllers,
 }
@@ -27,7 +28,7 @@ impl Kind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Policy {
     pub(crate) threshold: u32,
-    /// `None`: failures never age. Only OpenLDAP can say that; the others get an hour.
+    /// `None`: failures never age. Only OpenLDAP and OpenDJ can say that; the others get an hour.
     pub(crate) window_seconds: Option<u64>,
     /// `None`: until an administrator unlocks.
     pub(crate) lock_seconds: Option<u64>,

@@ -261,9 +261,19 @@ impl Refused<'_> {
         if !after.directory.hides_locks() {
             return false;
         }
-        let Some(before) = self.before else { return refuses_without_checking(after) || after.lock == Lock::Over };
+        let Some(before) = self.before else {
+            return (refuses_without_checking(after) && !self.was_counted_while_barred()) || after.lock == Lock::Over;
+        };
         !self.was_counted()
             && (refuses_without_checking(before) || refuses_without_checking(after) || has_lock_just_ended(after))
+    }
+
+    /// Alice's account at OpenDJ is disabled for her leave, and gets a new password. Her phone's failures count all the same,
+    /// and would lock it unless they are remembered. But a guess at the same moment must not make her right password wrong.
+    fn was_counted_while_barred(&self) -> bool {
+        let after = self.after;
+        let is_right = self.was_right == WasRight::Yes(Some(after.password_version));
+        after.directory.counts_while_barred() && !after.lock.is_in_force() && !is_right && self.was_counted()
     }
 
     /// Returns true if the refusal may not belong to the version that was read after it.
@@ -286,7 +296,10 @@ fn refuses_without_checking(state: &AccountState) -> bool {
     state.lock.is_in_force()
         || matches!(
             state.status,
-            AccountStatus::NotNow | AccountStatus::Expired | AccountStatus::Unsure(UnknownStatus::Idle)
+            AccountStatus::Disabled
+                | AccountStatus::NotNow
+                | AccountStatus::Expired
+                | AccountStatus::Unsure(UnknownStatus::Idle)
         )
 }
 

@@ -4,11 +4,15 @@ use bindproxy_codec::search::Filter;
 use bindproxy_config::{People, StatusPageLogin};
 
 use super::kind::Kind;
-use super::{directory_server_389, system_accounts};
+use super::{directory_server_389, opendj, system_accounts};
 
 const OPENLDAP_ATTRIBUTES: &str = "entry,objectClass,entryUUID,pwdChangedTime,pwdFailureTime,pwdAccountLockedTime,pwdReset,\
     pwdLockout,pwdMaxFailure,pwdFailureCountInterval,pwdLockoutDuration,pwdMaxAge,pwdMaxIdle,pwdPolicySubentry,\
     pwdStartTime,pwdEndTime,pwdLastSuccess,pwdAccountTmpLockoutEnd,modifyTimestamp";
+
+/// Without these, OpenDJ refuses to search among more than a few thousand entries.
+pub const OPENDJ_LIMITS: &str = "add `ds-privilege-name: unindexed-search` and `ds-rlim-lookthrough-limit: 0` to the \
+    entry of the reader account (directory.bindDN)";
 
 /// The reader account, and what it needs besides the state of accounts.
 #[derive(Clone, Debug)]
@@ -49,7 +53,7 @@ impl Grantee {
         // `sAMAccountName` is among the defaults.
         let refuses_unknown_attributes = match kind {
             Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa => true,
-            Kind::ActiveDirectory => false,
+            Kind::ActiveDirectory | Kind::OpenDj => false,
         };
         for attribute in &self.attributes_of_people {
             let is_foreign = refuses_unknown_attributes && attribute.eq_ignore_ascii_case("sAMAccountName");
@@ -73,6 +77,10 @@ pub fn advice(kind: Kind, grantee: &Grantee) -> String {
             format!("load the overlay ppolicy, and put this rule before the others of the database (olcAccess): {rule}")
         }
         Kind::DirectoryServer389 => format!("add this to the entry above the accounts: aci: {rule}"),
+        Kind::OpenDj => format!(
+            "with thousands of accounts, {OPENDJ_LIMITS}; to show all accounts but those with pass-through \
+             authentication, add this to the entry above them: aci: {rule}"
+        ),
         Kind::FreeIpa if reader.is_empty() => format!("FreeIPA {NEEDS_LOGIN}"),
         Kind::ActiveDirectory if reader.is_empty() => format!("Active Directory {NEEDS_LOGIN}"),
         Kind::FreeIpa => format!(
@@ -89,11 +97,15 @@ pub fn advice(kind: Kind, grantee: &Grantee) -> String {
 /// be read either.
 pub fn policy_advice(kind: Kind, grantee: &Grantee, is_default_missing: bool) -> String {
     const COVER: &str = "write the strictest such policy as lockoutPolicy, with coversHidden: true";
+    const CONFIG_READ: &str =
+        "add `ds-privilege-name: config-read` to the entry of the reader account, which shows it all of cn=config";
     let reader = &grantee.name;
     match kind {
         Kind::DirectoryServer389 if is_default_missing => {
             format!("write lockoutPolicy, or add this to cn=config: aci: {}", configuration_rule(reader))
         }
+        Kind::OpenDj if is_default_missing => format!("write the default policy as lockoutPolicy, or {CONFIG_READ}"),
+        Kind::OpenDj => format!("{COVER}, or {CONFIG_READ}"),
         Kind::OpenLdap | Kind::FreeIpa | Kind::ActiveDirectory if is_default_missing => {
             format!("write lockoutPolicy, or {}", advice(kind, grantee))
         }
@@ -146,5 +158,11 @@ pub fn rule(kind: Kind, grantee: &Grantee) -> String {
             system_accounts::permission(reader)
         ),
         Kind::ActiveDirectory => format!("dsacls DOMAIN_DN /I:S /G \"{reader}:RP;;user\""),
+        Kind::OpenDj => {
+            let mut state = opendj::STATE_ATTRIBUTES.to_vec();
+            state
+                .extend(opendj::policy::SUBENTRY_ATTRIBUTES.iter().filter(|it| !opendj::STATE_ATTRIBUTES.contains(it)));
+            aci(&grantee.attributes(kind, state), reader)
+        }
     }
 }

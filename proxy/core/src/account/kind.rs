@@ -24,6 +24,7 @@ kinds! {
     FreeIpa,
     /// Active Directory and Samba.
     ActiveDirectory,
+    OpenDj,
 }
 
 impl Kind {
@@ -31,14 +32,15 @@ impl Kind {
     pub(crate) fn keeps_failures_after_change(self) -> bool {
         match self {
             Self::ActiveDirectory | Self::FreeIpa => true,
-            Self::OpenLdap | Self::DirectoryServer389 => false,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::OpenDj => false,
         }
     }
 
-    /// Returns true if two changes of a password within one second show as one.
+    /// Returns true if two changes of a password within one second may show as one. OpenDJ writes milliseconds, but its
+    /// clock moves in steps of 200.
     pub(crate) fn dates_changes_by_the_second(self) -> bool {
         match self {
-            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa | Self::OpenDj => true,
             Self::ActiveDirectory => false,
         }
     }
@@ -48,7 +50,7 @@ impl Kind {
     pub(crate) fn spares_former_password(self) -> bool {
         match self {
             Self::ActiveDirectory => true,
-            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => false,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa | Self::OpenDj => false,
         }
     }
 
@@ -57,7 +59,7 @@ impl Kind {
     pub(crate) fn refuses_names_like_passwords(self) -> bool {
         match self {
             Self::ActiveDirectory => true,
-            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => false,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa | Self::OpenDj => false,
         }
     }
 
@@ -65,6 +67,18 @@ impl Kind {
     pub fn counts_per_server(self) -> bool {
         match self {
             Self::ActiveDirectory => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa | Self::OpenDj => false,
+        }
+    }
+
+    /// Returns true if the soft lockout sends all attempts of an account to one server, because those at others add up
+    /// with them and may not show there.
+    ///
+    /// Two servers of OpenDJ whose replication stands still would each take three guesses, and lock Alice's account at
+    /// six once they have caught up.
+    pub fn pins_accounts(self) -> bool {
+        match self {
+            Self::ActiveDirectory | Self::OpenDj => true,
             Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => false,
         }
     }
@@ -73,14 +87,14 @@ impl Kind {
     pub(crate) fn counts_after_answering(self) -> bool {
         match self {
             Self::DirectoryServer389 | Self::FreeIpa => true,
-            Self::OpenLdap | Self::ActiveDirectory => false,
+            Self::OpenLdap | Self::ActiveDirectory | Self::OpenDj => false,
         }
     }
 
     /// Returns true if an entry has the time of each failure, and loses them all at an unlock.
     pub(crate) fn lists_failures(self) -> bool {
         match self {
-            Self::OpenLdap => true,
+            Self::OpenLdap | Self::OpenDj => true,
             Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
         }
     }
@@ -89,22 +103,31 @@ impl Kind {
     pub(crate) fn may_count_at_provider(self) -> bool {
         match self {
             Self::OpenLdap => true,
-            Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
+            Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory | Self::OpenDj => false,
         }
     }
 
     /// Returns true if a locked or barred account gets the answer to a wrong password.
     pub(crate) fn hides_locks(self) -> bool {
         match self {
-            Self::OpenLdap => true,
+            Self::OpenLdap | Self::OpenDj => true,
             Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
         }
     }
 
-    /// Returns true if an entry that shows no change may leave its password to another service, as with `{SASL}`.
-    pub(crate) fn may_use_pass_through(self) -> bool {
+    /// Returns true if a disabled or expired account gets the same answer for every password, and the wrong ones count.
+    pub(crate) fn counts_while_barred(self) -> bool {
         match self {
-            Self::OpenLdap => true,
+            Self::OpenDj => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
+        }
+    }
+
+    /// Returns true if an entry that shows no change may get another password all the same: from the service behind
+    /// `{SASL}` at OpenLDAP, or by an import at OpenDJ.
+    pub(crate) fn may_change_without_a_date(self) -> bool {
+        match self {
+            Self::OpenLdap | Self::OpenDj => true,
             Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
         }
     }
@@ -113,7 +136,7 @@ impl Kind {
     pub(crate) fn takes_login_names(self) -> bool {
         match self {
             Self::ActiveDirectory => true,
-            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => false,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa | Self::OpenDj => false,
         }
     }
 
@@ -121,7 +144,7 @@ impl Kind {
     pub(crate) fn has_computer_accounts(self) -> bool {
         match self {
             Self::ActiveDirectory => true,
-            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => false,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa | Self::OpenDj => false,
         }
     }
 
@@ -129,7 +152,7 @@ impl Kind {
     pub(crate) fn has_compat_tree(self) -> bool {
         match self {
             Self::FreeIpa => true,
-            Self::OpenLdap | Self::DirectoryServer389 | Self::ActiveDirectory => false,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::ActiveDirectory | Self::OpenDj => false,
         }
     }
 
@@ -137,24 +160,23 @@ impl Kind {
     pub fn has_system_accounts(self) -> bool {
         match self {
             Self::FreeIpa => true,
-            Self::OpenLdap | Self::DirectoryServer389 | Self::ActiveDirectory => false,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::ActiveDirectory | Self::OpenDj => false,
         }
     }
 
     /// Returns true if a filter can tell an absent attribute from a hidden one (see [`super::visible_entry`]).
     pub fn can_prove_absence(self) -> bool {
         match self {
-            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa | Self::OpenDj => true,
             Self::ActiveDirectory => false,
         }
     }
 
-    /// Returns true if the answer to a bind never tells a missing account from a wrong password, and a new replica may
-    /// lack the account.
+    /// Returns true if a server that refuses the reader account, while another accepts it, is taken for an empty replica.
     pub fn hides_missing_accounts(self) -> bool {
         match self {
             Self::DirectoryServer389 | Self::FreeIpa => true,
-            Self::OpenLdap | Self::ActiveDirectory => false,
+            Self::OpenLdap | Self::ActiveDirectory | Self::OpenDj => false,
         }
     }
 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 use bindproxy_codec::search::Entry;
 
 use super::directory::Directory;
-use super::expiry;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
 use super::policy::{AppliedPolicy, PasswordPolicy};
-use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, Unreadable};
+use super::state::{AccountStatus, EntryFacts, Lock, Unreadable};
 use super::time::DirectoryTime;
 use super::visible_entry::VisibleEntry;
+use super::{expiry, ppolicy};
 
 pub(super) const STATE_ATTRIBUTES: &[&str] = &[
     "entryUUID",
@@ -41,40 +41,18 @@ pub(super) fn facts<'e>(
     directory: &Directory,
     now: DirectoryTime,
 ) -> Result<EntryFacts<'e>, Unreadable> {
-    let entry = visible.entry;
-    let id = entry.values("entryUUID").first().ok_or(Unreadable::Hidden("entryUUID"))?;
-    let change = match visible.time("pwdChangedTime") {
-        Some(time) => PasswordChange::Password(time),
-        None if visible.hides("pwdChangedTime") => PasswordChange::Hidden,
-        None => PasswordChange::Never,
-    };
-    let failures = entry
-        .values("pwdFailureTime")
-        .iter()
-        .filter_map(|value| std::str::from_utf8(value).ok().and_then(DirectoryTime::from_generalized));
-    let counting =
-        failures.clone().filter(|failed| policy.enforced.limits().is_none_or(|enforced| enforced.counts(*failed, now)));
+    let facts = ppolicy::facts_of_open_account(visible, policy, now)?;
     // Without `pwdLockout`, slapd still writes locks, but ignores them.
     let honours_locks = policy.in_force().is_none_or(|policy| policy.honours_locks);
     let lock_time = policy.in_force().and_then(|policy| policy.lock_time);
-    let [listed, counting] =
-        [failures.clone().count(), counting.count()].map(|it| u32::try_from(it).unwrap_or(u32::MAX));
-    let last_failure = failures.clone().max();
+    let last_failure = facts.last_failure;
     Ok(EntryFacts {
-        id,
-        change,
-        last_write: None,
-        key_version: None,
-        failures: (!visible.hides("pwdFailureTime")).then_some(counting),
-        aged_failures: listed - counting,
-        last_failure,
-        failures_began: failures.min(),
         // slapd moves `modifyTimestamp` with each failure, and when it clears them. So a later time than the last
         // failure's is somebody's edit.
         is_edited_since_failure: last_failure.is_some() && visible.time("modifyTimestamp") > last_failure,
-        expired_password: None,
         lock: if honours_locks { lock(visible, lock_time, now) } else { Lock::Open },
-        status: status(entry, honours_locks, directory, now),
+        status: status(visible.entry, honours_locks, directory, now),
+        ..facts
     })
 }
 

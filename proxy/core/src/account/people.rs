@@ -100,7 +100,9 @@ impl People {
         let since = now.before(longest.unwrap_or_default().saturating_add(LOCK_MARGIN));
         let recent = |attribute| Filter::at_least(attribute, &since.generalized());
         let filters = match directory.kind {
-            Kind::OpenLdap => vec![recent("pwdAccountLockedTime"), Filter::present("pwdAccountLockedTime")],
+            Kind::OpenLdap | Kind::OpenDj => {
+                vec![recent("pwdAccountLockedTime"), Filter::present("pwdAccountLockedTime")]
+            }
             Kind::DirectoryServer389 => vec![recent("accountUnlockTime"), Filter::present("accountUnlockTime")],
             Kind::FreeIpa => {
                 let fewest = directory.policy().map_or(1, |policy| policy.max_failures);

@@ -14,7 +14,7 @@ use super::lockout::Lockout;
 use super::policy::{DefaultPolicy, PasswordPolicy};
 use super::state::Unreadable;
 use super::time::DirectoryTime;
-use super::{active_directory, controller, directory_server_389, free_ipa, read};
+use super::{active_directory, controller, directory_server_389, free_ipa, opendj, read};
 
 /// The policy of a directory and the rights of the reader account rarely change.
 pub const POLICY_DISCOVERY_INTERVAL: Duration = Duration::from_secs(60);
@@ -23,6 +23,7 @@ pub const POLICY_DISCOVERY_INTERVAL: Duration = Duration::from_secs(60);
 pub const ROOT: &[&str] = &[
     "objectClass",
     "vendorName",
+    "vendorVersion",
     "supportedCapabilities",
     "namingContexts",
     "defaultNamingContext",
@@ -99,7 +100,7 @@ pub fn begin(root: &Entry, configured: &Configured, answered_at: DirectoryTime) 
         },
         readable: Err(if has_no_base(root, configured) { Unreadable::NoBase } else { Unreadable::NoEntry }),
         tracks_passwords: match kind {
-            Kind::OpenLdap | Kind::ActiveDirectory => true,
+            Kind::OpenLdap | Kind::ActiveDirectory | Kind::OpenDj => true,
             Kind::DirectoryServer389 | Kind::FreeIpa => false,
         },
         ..Directory::new(kind, configured.lockout)
@@ -120,6 +121,8 @@ pub fn kind(root: &Entry) -> Option<Kind> {
         Some(Kind::FreeIpa)
     } else if root.has_value("vendorName", "389 Project") {
         Some(Kind::DirectoryServer389)
+    } else if root.text("vendorVersion").is_some_and(|version| version.starts_with("OpenDJ")) {
+        Some(Kind::OpenDj)
     } else {
         root.has_value("objectClass", "OpenLDAProotDSE").then_some(Kind::OpenLdap)
     }
@@ -184,6 +187,15 @@ pub fn questions(directory: &Directory, root: &Entry) -> Vec<(PolicyDiscoveryQue
             ask(PolicyDiscoveryQuery::Counter, below(bases, &counted, &[active_directory::FAILURE_COUNTER], 1));
             ask(PolicyDiscoveryQuery::Role, Vec::from_iter(root.text(controller::NAME).map(controller::role_search)));
         }
+        Kind::OpenDj => {
+            let filter = opendj::policy::configuration_filter();
+            let attributes = opendj::policy::CONFIGURATION_ATTRIBUTES;
+            ask(
+                PolicyDiscoveryQuery::DefaultPolicy,
+                below(&["cn=config".to_owned()], &filter, attributes, MAX_POLICIES),
+            );
+            ask(PolicyDiscoveryQuery::Time, time);
+        }
     }
     questions
 }
@@ -206,6 +218,7 @@ pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries:
                         directory_server_389::is_on(first, directory_server_389::LOCAL_POLICIES) == Some(false);
                     directory_server_389::global_policy(first)
                 }
+                Kind::OpenDj => opendj::policy::learn_configuration(policies, entries),
                 Kind::OpenLdap | Kind::FreeIpa => None,
             };
             policies.default_policy = read.map_or(DefaultPolicy::Unread, DefaultPolicy::Read);
@@ -221,7 +234,7 @@ pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries:
         PolicyDiscoveryQuery::IpaConfig => {
             let is_lockout_off = match directory.kind {
                 Kind::FreeIpa => first.has_value("ipaConfigString", "KDC:Disable Lockout"),
-                Kind::OpenLdap | Kind::DirectoryServer389 | Kind::ActiveDirectory => false,
+                Kind::OpenLdap | Kind::DirectoryServer389 | Kind::ActiveDirectory | Kind::OpenDj => false,
             };
             if is_lockout_off {
                 (policies.default_policy, policies.ignores_references) =
@@ -281,6 +294,9 @@ pub fn policies(directory: &Directory, root: &Entry) -> Vec<Search> {
         Kind::DirectoryServer389 => &["ldapSubEntry", "passwordPolicy"],
         Kind::FreeIpa => &["krbPwdPolicy"],
         Kind::ActiveDirectory => &["msDS-PasswordSettings"],
+        // Everybody may read a subentry by default. At a site that shows no account, the strict policy of a few
+        // administrators would then hold for all. So a subentry is read only when an account names it.
+        Kind::OpenDj => return Vec::new(),
     };
     let filter = Filter::all(classes.iter().map(|class| Filter::equals("objectClass", class)));
     let mut bases = suffixes(root);
@@ -294,7 +310,7 @@ pub fn grace_limits(directory: &Directory, root: &Entry) -> Vec<Search> {
     let policies = Filter::equals("objectClass", "krbPwdPolicy");
     match directory.kind {
         Kind::FreeIpa => below(&suffixes(root), &policies, &[free_ipa::GRACE_LIMIT], MAX_POLICIES),
-        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::ActiveDirectory => Vec::new(),
+        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::ActiveDirectory | Kind::OpenDj => Vec::new(),
     }
 }
 
@@ -307,6 +323,10 @@ pub fn references(directory: &Directory) -> Vec<Search> {
         Kind::FreeIpa => return Vec::new(),
         Kind::ActiveDirectory => "msDS-PSOApplied",
         Kind::OpenLdap | Kind::DirectoryServer389 => read::reference(directory.kind),
+        Kind::OpenDj => {
+            let filter = Filter::all([read::usual_accounts(directory.kind), opendj::policy::other_policy_filter()]);
+            return below(&directory.base_dns, &filter, &[opendj::policy::REFERENCE], MAX_POLICIES);
+        }
     };
     below(&directory.base_dns, &Filter::present(attribute), &[attribute], MAX_POLICIES)
 }
@@ -316,7 +336,7 @@ pub fn default_policy_search(directory: &Directory) -> Option<Search> {
     const DEFAULT: &str = "olcPPolicyDefault";
     match directory.kind {
         Kind::OpenLdap => below(&["cn=config".to_owned()], &Filter::present(DEFAULT), &[DEFAULT], MAX_POLICIES).pop(),
-        Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory => None,
+        Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory | Kind::OpenDj => None,
     }
 }
 
@@ -329,7 +349,7 @@ pub fn resolve_default_policy(directory: &mut Directory, reported: &[String]) {
         Kind::FreeIpa if !policies.ignores_references => {
             policies.named.iter().filter(|(dn, _)| free_ipa::is_global_policy(dn)).map(|(_, policy)| *policy).collect()
         }
-        Kind::FreeIpa | Kind::DirectoryServer389 | Kind::ActiveDirectory => Vec::new(),
+        Kind::FreeIpa | Kind::DirectoryServer389 | Kind::ActiveDirectory | Kind::OpenDj => Vec::new(),
     };
     let candidates: Vec<PasswordPolicy> = candidates.into_iter().flatten().collect();
     if let Some(first) = candidates.first() {
@@ -348,7 +368,7 @@ pub fn update_strictest_policy(directory: &mut Directory) {
 pub fn samples(directory: &Directory, size: u32) -> Vec<Search> {
     let accounts = read::usual_accounts(directory.kind);
     let filter = match directory.kind {
-        Kind::OpenLdap | Kind::DirectoryServer389 => accounts,
+        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::OpenDj => accounts,
         Kind::FreeIpa => Filter::all([Filter::equals("objectClass", free_ipa::PRINCIPAL), accounts]),
         Kind::ActiveDirectory => normal_user(),
     };

@@ -13,7 +13,7 @@ use super::state::{
 };
 use super::time::DirectoryTime;
 use super::visible_entry::{self, VisibleEntry};
-use super::{active_directory, directory_server_389, free_ipa, openldap};
+use super::{active_directory, directory_server_389, free_ipa, opendj, openldap};
 
 /// The state of an account, and the most serious thing that is hidden or unknown about it.
 pub struct Reading {
@@ -30,6 +30,7 @@ pub fn attributes(kind: Kind) -> Vec<&'static str> {
             [&["objectClass"], directory_server_389::STATE_ATTRIBUTES, free_ipa::STATE_ATTRIBUTES].concat()
         }
         Kind::ActiveDirectory => active_directory::STATE_ATTRIBUTES.to_vec(),
+        Kind::OpenDj => opendj::STATE_ATTRIBUTES.to_vec(),
     }
 }
 
@@ -41,6 +42,8 @@ pub fn accounts(kind: Kind) -> Filter {
         Kind::DirectoryServer389 => &["pwdUpdateTime", "passwordRetryCount"],
         Kind::FreeIpa => &["krbLoginFailedCount"],
         Kind::ActiveDirectory => return Filter::equals("objectClass", "user"),
+        // It hides an entry if any attribute of the filter is hidden, so a hidden trace would look like no account.
+        Kind::OpenDj => return Filter::present("objectClass"),
     };
     Filter::any([usual_accounts(kind)].into_iter().chain(traces.iter().map(|trace| Filter::present(trace))))
 }
@@ -48,7 +51,7 @@ pub fn accounts(kind: Kind) -> Filter {
 /// Matches accounts by their class alone, for which directories have an index.
 pub(super) fn usual_accounts(kind: Kind) -> Filter {
     let own: &[&str] = match kind {
-        Kind::OpenLdap | Kind::ActiveDirectory => &[],
+        Kind::OpenLdap | Kind::ActiveDirectory | Kind::OpenDj => &[],
         Kind::DirectoryServer389 | Kind::FreeIpa => &["nsPerson", "nsAccount"],
     };
     let classes = ["person", "account", "posixAccount", "shadowAccount", "simpleSecurityObject"].iter().chain(own);
@@ -77,6 +80,7 @@ pub fn watched(directory: &Directory) -> Vec<&'static str> {
         Kind::DirectoryServer389 => directory_server_389::OPTIONAL_ATTRIBUTES.iter().copied().filter(matters).collect(),
         Kind::FreeIpa => free_ipa::OPTIONAL_ATTRIBUTES.to_vec(),
         Kind::ActiveDirectory => Vec::new(),
+        Kind::OpenDj => opendj::OPTIONAL_ATTRIBUTES.to_vec(),
     }
 }
 
@@ -113,6 +117,7 @@ pub fn reference(kind: Kind) -> &'static str {
         Kind::DirectoryServer389 => directory_server_389::POLICY_REFERENCE,
         Kind::FreeIpa => free_ipa::POLICY_REFERENCE,
         Kind::ActiveDirectory => active_directory::POLICY_REFERENCE,
+        Kind::OpenDj => opendj::policy::REFERENCE,
     }
 }
 
@@ -123,6 +128,7 @@ pub fn policy_attributes(kind: Kind) -> &'static [&'static str] {
         Kind::DirectoryServer389 => directory_server_389::POLICY_ATTRIBUTES,
         Kind::FreeIpa => free_ipa::POLICY_ATTRIBUTES,
         Kind::ActiveDirectory => &active_directory::POLICY_ATTRIBUTES,
+        Kind::OpenDj => opendj::policy::SUBENTRY_ATTRIBUTES,
     }
 }
 
@@ -131,12 +137,13 @@ pub fn policy_search(dn: &str, kind: Kind) -> Search {
 }
 
 /// Reads a policy in which nothing is hidden.
-pub fn policy(entry: &Entry, kind: Kind) -> Option<PasswordPolicy> {
-    match kind {
+pub fn policy(entry: &Entry, directory: &Directory) -> Option<PasswordPolicy> {
+    match directory.kind {
         Kind::OpenLdap => Some(openldap::policy(entry)),
         Kind::DirectoryServer389 => Some(directory_server_389::policy(entry)),
         Kind::FreeIpa => Some(free_ipa::policy(entry)),
         Kind::ActiveDirectory => active_directory::policy(entry, active_directory::POLICY_ATTRIBUTES),
+        Kind::OpenDj => opendj::policy::of_subentry(entry, &directory.policies),
     }
 }
 
@@ -145,8 +152,22 @@ pub fn state(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Result
     reading(VisibleEntry { entry, hidden: &[] }, directory, now).map(|reading| reading.state)
 }
 
+/// Returns the attribute without which nothing else in this entry can be trusted.
+///
+/// At OpenDJ, an account that names no policy either hides it, or has its password checked by another server. That one
+/// counts the failures, so an entry without any would give a guesser new attempts.
+pub fn missing_essential(entry: &Entry, kind: Kind) -> Option<&'static str> {
+    match kind {
+        Kind::OpenDj => Some(opendj::policy::REFERENCE).filter(|attribute| entry.text(attribute).is_none()),
+        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory => None,
+    }
+}
+
 /// Reads the state of an account as far as it can be seen.
 pub fn reading(visible: VisibleEntry<'_>, directory: &Directory, now: DirectoryTime) -> Result<Reading, Unreadable> {
+    if let Some(attribute) = missing_essential(visible.entry, directory.kind) {
+        return Err(Unreadable::Hidden(attribute));
+    }
     let is_exempt =
         directory.kind.has_system_accounts() && !visible.entry.has_value("objectClass", free_ipa::PRINCIPAL);
     let kind = if is_exempt { Kind::DirectoryServer389 } else { directory.kind };
@@ -169,6 +190,7 @@ pub fn reading(visible: VisibleEntry<'_>, directory: &Directory, now: DirectoryT
         Kind::DirectoryServer389 => directory_server_389::facts(visible, policy, directory, now),
         Kind::FreeIpa => free_ipa::facts(visible, policy, directory.grace_limits.expired_password(visible, now), now),
         Kind::ActiveDirectory => active_directory::facts(visible, policy, directory, now),
+        Kind::OpenDj => opendj::facts(visible, policy, now),
     }?;
     let gaps = [
         (UnprotectedReason::HiddenCounter, failures.is_none() && !directory.is_read_only()),
@@ -211,7 +233,7 @@ fn applied(visible: VisibleEntry<'_>, directory: &Directory) -> AppliedPolicy {
         Some(dn) => PolicyReference::Named(dn),
         None if visible.hides(attribute) => match directory.kind {
             Kind::OpenLdap => PolicyReference::OneOfListed,
-            Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory => PolicyReference::Hidden,
+            Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory | Kind::OpenDj => PolicyReference::Hidden,
         },
         None => PolicyReference::Default,
     };
@@ -219,9 +241,10 @@ fn applied(visible: VisibleEntry<'_>, directory: &Directory) -> AppliedPolicy {
 }
 
 /// At some directories, an account also names the default policy, for which the written one stands.
-fn is_default_policy(dn: &str, kind: Kind) -> bool {
+pub fn is_default_policy(dn: &str, kind: Kind) -> bool {
     match kind {
         Kind::FreeIpa => free_ipa::is_global_policy(&policy::folded(dn)),
+        Kind::OpenDj => opendj::policy::is_usual_default(dn),
         Kind::OpenLdap | Kind::DirectoryServer389 | Kind::ActiveDirectory => false,
     }
 }

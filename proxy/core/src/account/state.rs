@@ -153,7 +153,7 @@ impl AccountState {
     pub(crate) fn shows_changes(&self) -> bool {
         match self.changed {
             PasswordChange::Password(_) | PasswordChange::Entry(_) => true,
-            PasswordChange::Never => !self.directory.may_use_pass_through(),
+            PasswordChange::Never => !self.directory.may_change_without_a_date(),
             PasswordChange::Hidden => false,
         }
     }

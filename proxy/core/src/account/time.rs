@@ -66,6 +66,21 @@ impl DirectoryTime {
         Some(Self(moment.unix_timestamp() * 1_000_000 + microseconds))
     }
 
+    /// Parses a GeneralizedTime as an administrator may have written it: with an offset, or without minutes or seconds.
+    /// In those forms, a fraction is dropped.
+    pub(crate) fn from_any_generalized(text: &str) -> Option<Self> {
+        if let Some(exact) = Self::from_generalized(text) {
+            return Some(exact);
+        }
+        let (local, zone) = text.split_at(text.find(['Z', '+', '-'])?);
+        let whole = local.split(['.', ',']).next().filter(|whole| matches!(whole.len(), 10 | 12 | 14))?;
+        let local = Self::from_generalized(&format!("{whole:0<14}Z"))?;
+        let (sign, digits) = zone.split_at(1);
+        let digits = u64::from(format!("{digits:0<4}").parse::<u16>().ok()?);
+        let offset = Duration::from_secs(digits / 100 * 3_600 + digits % 100 * 60);
+        Some(if sign == "-" { local.after(offset) } else { local.before(offset) })
+    }
+
     /// Parses a time of Active Directory, in units of 100 ns since 1601. Zero means "never".
     pub(crate) fn from_file_time(text: &str) -> Option<Self> {
         let units: i64 = text.parse().ok().filter(|units| *units > 0)?;

@@ -103,6 +103,7 @@ pub enum Product {
     OpenLdap,
     DirectoryServer389,
     FreeIpa,
+    OpenDj,
 }
 
 /// The passwords of an account that the proxy would refuse now, and what would end that.

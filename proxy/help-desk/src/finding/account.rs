@@ -158,6 +158,7 @@ impl AccountReport {
             Kind::DirectoryServer389 => Product::DirectoryServer389,
             Kind::FreeIpa => Product::FreeIpa,
             Kind::ActiveDirectory => Product::ActiveDirectory,
+            Kind::OpenDj => Product::OpenDj,
         };
         let usable = Self {
             locked: state.lock.is_in_force(),

@@ -78,6 +78,10 @@ fn look_at_log(product: Option<Product>) -> &'static str {
             "Look in krb5kdc.log for the account and \"PREAUTH_FAILED\", and in the directory's access log for a BIND of \
              the account that gets \"RESULT err=49\". Both logs have the address."
         }
+        Some(Product::OpenDj) => {
+            "Look in the access log of each server for a BIND of the account that gets result 49. The CONNECT with the \
+             same connection number has the address."
+        }
         None => "Look for the failures in the directory's log.",
     }
 }

@@ -250,6 +250,7 @@ impl Diagnosis<'_> {
         let how = match self.account.product() {
             Some(Product::OpenLdap) => ": delete the account's pwdFailureTime with ldapmodify -e relax",
             Some(Product::DirectoryServer389) => ": set the account's passwordRetryCount to 0",
+            Some(Product::OpenDj) => ": run manage-account clear-authentication-failure-times",
             Some(Product::ActiveDirectory | Product::Samba | Product::FreeIpa) => {
                 ": unlock the account, although it is not locked"
             }

@@ -86,6 +86,7 @@ impl StateFile {
         let counts = file.taken_over.lock().as_mut().and_then(|taken| taken.counts.take());
         if let Some(counts) = counts.filter(|_| role == Role::Single) {
             file.gate.restore_counts(counts);
+            // The file still says that its counts are final. After a crash, the next run would take them for complete.
             file.write_counts(cache, false);
         }
         let saved = file.taken_over.lock().as_mut().map(|taken| std::mem::take(&mut taken.saved)).unwrap_or_default();

@@ -67,9 +67,9 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                 self.exchange.insist_on_new_connection();
             }
             let worker = &self.exchange.session.worker;
-            let counts_per_server = |_: &_| worker.with_settings(|settings| settings.targets.counts_per_server());
+            let pins_accounts = |_: &_| worker.with_settings(|settings| settings.targets.pins_accounts());
             self.exchange.pinned_account =
-                self.attempt.flow.account_to_pin().filter(counts_per_server).map(NameHash::of_account);
+                self.attempt.flow.account_to_pin().filter(pins_accounts).map(NameHash::of_account);
             // The rare steps are boxed, because they would enlarge the state of every login.
             let happened = match step {
                 Step::AwaitIdentical(ticket) => {

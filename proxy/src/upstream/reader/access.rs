@@ -25,7 +25,7 @@ pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLoc
         (Ok(()), None | Some(UnprotectedReason::HiddenPolicy | UnprotectedReason::ReadOnlyController)) => {
             let tracks = match kind {
                 Kind::DirectoryServer389 => directory.tracks_passwords,
-                Kind::OpenLdap | Kind::FreeIpa | Kind::ActiveDirectory => true,
+                Kind::OpenLdap | Kind::FreeIpa | Kind::ActiveDirectory | Kind::OpenDj => true,
             };
             let mut remarks = Vec::from_iter((!tracks).then(|| untracked(soft_lockout)));
             remarks.extend(directory.is_read_only().then(|| read_only(soft_lockout)));

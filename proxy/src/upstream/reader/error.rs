@@ -25,8 +25,8 @@ pub enum ReadError {
     #[error("{cause}; {advice}")]
     NoRights { cause: Unreadable, advice: String },
     #[error(
-        "only OpenLDAP, 389 Directory Server, FreeIPA and Active Directory tell the state of accounts; at any other, \
-         remove directory and softLockout"
+        "only OpenLDAP, 389 Directory Server, FreeIPA, OpenDJ and Active Directory tell the state of accounts; at any \
+         other, remove directory and softLockout"
     )]
     UnknownDirectory,
     #[error("this is AD LDS, whose accounts cannot be read; remove directory and softLockout, and write lockoutPolicy")]

@@ -87,7 +87,8 @@ impl Inquiry<'_> {
     pub(super) async fn examine(&mut self, entry: Entry) -> Result<Account, ReadError> {
         let missing = visible_entry::missing(&entry, &read::watched(&self.directory));
         let mut hidden = Vec::new();
-        if !self.lacks(&entry, &missing).await? {
+        let is_readable = read::missing_essential(&entry, self.directory.kind).is_none();
+        if is_readable && !self.lacks(&entry, &missing).await? {
             for attribute in missing {
                 // Since the entry was read, it may have got a value, or have been renamed or deleted.
                 if !self.lacks(&entry, &[attribute]).await? && self.comes_without(&entry, attribute).await? {
@@ -152,7 +153,7 @@ impl Inquiry<'_> {
         if let Some(entry) = entry {
             let missing = visible_entry::missing(entry, read::policy_attributes(kind));
             if !kind.can_prove_absence() || self.lacks(entry, &missing).await? {
-                policy = read::policy(entry, kind);
+                policy = read::policy(entry, &self.directory);
             }
         }
         Arc::make_mut(&mut self.directory).policies.add(dn, policy);

@@ -77,13 +77,18 @@ impl Inquiry<'_> {
     async fn follow_references(&mut self) -> Result<(), ReadError> {
         let seconds = match self.directory.kind {
             Kind::ActiveDirectory => MIN_TIME_LIMIT_SECONDS,
-            Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa => 1,
+            Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::OpenDj => 1,
         };
         for search in policy_discovery::references(&self.directory) {
             if self.reader.left(self.deadline) < TIME_FOR_A_SCAN {
                 break;
             }
-            let dns = values(&self.reader.search_for(self.connection, search, seconds, self.deadline).await?.entries);
+            let entries = self.reader.search_for(self.connection, search, seconds, self.deadline).await?.entries;
+            if entries.iter().any(|entry| read::missing_essential(entry, self.directory.kind).is_some()) {
+                Arc::make_mut(&mut self.directory).gaps.insert(UnprotectedReason::Unreadable);
+            }
+            let mut dns = values(&entries);
+            dns.retain(|dn| !read::is_default_policy(dn, self.directory.kind));
             self.fetch_policies(&dns).await?;
             if !dns.iter().all(|dn| self.directory.policies.covers(dn)) {
                 Arc::make_mut(&mut self.directory).gaps.insert(UnprotectedReason::HiddenPolicy);

@@ -271,7 +271,7 @@ impl Reader {
         let kind = root.entries.first().map_or_else(|| self.kind_of_any_server(), policy_discovery::kind);
         let search = Search::of_entry(name, &["1.1"]);
         match kind {
-            Some(Kind::ActiveDirectory) | None => Ok(false),
+            Some(Kind::ActiveDirectory | Kind::OpenDj) | None => Ok(false),
             Some(Kind::DirectoryServer389 | Kind::FreeIpa) => {
                 Ok(self.search(connection, search, deadline).await?.code == code::NO_SUCH_OBJECT)
             }

@@ -1,7 +1,10 @@
 //! The limits at which a directory gives up a search before it has looked at all entries, each with its remedy.
 
 use bindproxy_core::account::Kind;
+use bindproxy_core::account::grant::OPENDJ_LIMITS;
 use thiserror::Error;
+
+use crate::codec::code::INSUFFICIENT_ACCESS_RIGHTS;
 
 const TIME_LIMIT_EXCEEDED: u32 = 3;
 const ADMIN_LIMIT_EXCEEDED: u32 = 11;
@@ -23,6 +26,8 @@ pub enum SearchLimit {
     Unchecked,
     #[error("the directory ended the search at an administrative limit (result 11); its log may say which")]
     Administrative,
+    #[error("the directory refused to search so many entries (result {0}); {OPENDJ_LIMITS}")]
+    TooManyEntries(u32),
     #[error("the directory ended the search at its time limit (result 3); {MAKE_INDEXES}")]
     Time,
 }
@@ -37,6 +42,8 @@ impl SearchLimit {
             Kind::DirectoryServer389 | Kind::FreeIpa => Self::LookThrough,
             Kind::OpenLdap => Self::Unchecked,
             Kind::ActiveDirectory => Self::Administrative,
+            Kind::OpenDj if code == INSUFFICIENT_ACCESS_RIGHTS => return Some(Self::TooManyEntries(code)),
+            Kind::OpenDj => Self::TooManyEntries(code),
         };
         (code == ADMIN_LIMIT_EXCEEDED).then_some(administrative)
     }

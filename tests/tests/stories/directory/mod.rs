@@ -1,8 +1,9 @@
-//! The five directories under one interface. Each runs once for all tests.
+//! The directories under one interface. Each runs once for all tests.
 
 pub(crate) mod active_directory;
 pub(crate) mod directory_server_389;
 pub(crate) mod free_ipa;
+mod opendj;
 pub(crate) mod openldap;
 
 use bindproxy_tests::ldap::{Connection, Endpoint};
@@ -66,6 +67,7 @@ pub(crate) fn of(kind: Kind) -> Option<&'static dyn Directory> {
         Kind::OpenLdap => openldap::shared()?,
         Kind::DirectoryServer389 => directory_server_389::shared()?,
         Kind::FreeIpa => free_ipa::shared()?,
+        Kind::OpenDj => &*opendj::SHARED,
         Kind::Samba => active_directory::one_controller()?,
         Kind::ThreeControllers => active_directory::three_controllers()?,
     })

@@ -63,7 +63,8 @@ pub(super) fn may_be_stopped(history: &History, login: &Login) -> bool {
     let mut cleared: Vec<_> = history.successes.iter().map(|success| known(success.span, history.hearing())).collect();
     // Without a counter, or with that of one controller among several, the proxies cannot see that it was cleared.
     let sees_counter = history.setup.rights != Rights::NoCounter && !history.setup.has_one_address;
-    let change_clears = matches!(history.kind, Kind::OpenLdap | Kind::DirectoryServer389) && history.shows_state();
+    let change_clears =
+        matches!(history.kind, Kind::OpenLdap | Kind::DirectoryServer389 | Kind::OpenDj) && history.shows_state();
     for &(event, span) in &history.events {
         match event {
             Event::Flush => twin.flushed(known(span, history.hearing())),

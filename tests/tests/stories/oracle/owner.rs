@@ -106,11 +106,11 @@ fn attempt_for(history: &History, login: &Login, policy: Policy, reserve: u32) -
         return Some(format!("{counting}, and {claim}"));
     }
     let failed = history.last_failure();
-    // At OpenLDAP and FreeIPA, counting starts over when a lock ends. At the other directories the failures outlast the
+    // At OpenLDAP, OpenDJ and FreeIPA, counting starts over when a lock ends. At the others the failures outlast the
     // lock, so one more would lock again.
     if history.locked.is_some()
         && history.setup.rights == Rights::Full
-        && matches!(history.kind, Kind::OpenLdap | Kind::FreeIpa)
+        && matches!(history.kind, Kind::OpenLdap | Kind::OpenDj | Kind::FreeIpa)
     {
         return Some(format!("the lock is over, and {claim}"));
     }

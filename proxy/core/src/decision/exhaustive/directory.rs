@@ -115,7 +115,7 @@ impl ModelDirectory {
         }
         let verdict = match self.kind {
             Kind::ActiveDirectory if !is_right => Verdict::of_active_directory(),
-            Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory => {
+            Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory | Kind::OpenDj => {
                 let answer =
                     build::bind_response(1, if is_right { code::SUCCESS } else { code::INVALID_CREDENTIALS }, "");
                 Verdict::from_response(&answer, &frame::peek(&answer, usize::MAX).unwrap().unwrap()).unwrap()
@@ -141,8 +141,8 @@ impl ModelDirectory {
         let (version, changed) = undated.unwrap_or((self.version, self.changed));
         let failures_began = match self.kind {
             Kind::DirectoryServer389 => self.first_failure,
-            Kind::OpenLdap if failures > 0 => self.first_failure,
-            Kind::OpenLdap | Kind::ActiveDirectory | Kind::FreeIpa => None,
+            Kind::OpenLdap | Kind::OpenDj if failures > 0 => self.first_failure,
+            Kind::OpenLdap | Kind::ActiveDirectory | Kind::FreeIpa | Kind::OpenDj => None,
         };
         let state = AccountState {
             account: ACCOUNT,
@@ -154,7 +154,7 @@ impl ModelDirectory {
             },
             last_write: match self.kind {
                 Kind::DirectoryServer389 => Some(time(self.changed)),
-                Kind::OpenLdap | Kind::FreeIpa | Kind::ActiveDirectory => None,
+                Kind::OpenLdap | Kind::FreeIpa | Kind::ActiveDirectory | Kind::OpenDj => None,
             },
             failures: Some(failures.saturating_sub(is_late.into())),
             last_failure: self.last_failure.filter(|_| !is_late).map(time),

@@ -188,7 +188,7 @@ fn promises_hold_when_two_changes_come_within_a_second() {
 fn at_389(world: World, distortion: Distortion) -> Option<World> {
     match world.kind {
         Kind::FreeIpa => Some(World { kind: Kind::DirectoryServer389, distortion, ..world }),
-        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::ActiveDirectory => None,
+        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::ActiveDirectory | Kind::OpenDj => None,
     }
 }
 
@@ -254,7 +254,7 @@ fn promises_hold_where_the_counter_is_too_low() {
     check("low counters", |world| {
         let distortion = match world.kind {
             Kind::ActiveDirectory => Distortion::ControllerForEachMember,
-            Kind::OpenLdap => Distortion::ClockBehind,
+            Kind::OpenLdap | Kind::OpenDj => Distortion::ClockBehind,
             Kind::DirectoryServer389 | Kind::FreeIpa => return None,
         };
         let actions = (1..=3).map(|source| (Guess { source: source as u8 }, 1)).chain([(Guess { source: 9 }, 2)]);

@@ -104,7 +104,9 @@ pub(super) fn wrong_password<W>(cache: &BindCache<W>, credential: &Credential, k
     cache.usual_refusal(&credential.name).unwrap_or_else(|| {
         Arc::new(match kind {
             Some(Kind::ActiveDirectory) => Verdict::of_active_directory(),
-            Some(Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa) | None => Verdict::invalid_credentials(),
+            Some(Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::OpenDj) | None => {
+                Verdict::invalid_credentials()
+            }
         })
     })
 }

@@ -1,0 +1,43 @@
+//! The attributes of the LDAP password policy (draft-behera-ldap-password-policy) that OpenLDAP and OpenDJ keep alike.
+
+use super::policy::AppliedPolicy;
+use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, Unreadable};
+use super::time::DirectoryTime;
+use super::visible_entry::VisibleEntry;
+
+/// Reads the change and the failures. The caller puts in the lock and the status, in which the two differ.
+pub(super) fn facts_of_open_account(
+    visible: VisibleEntry<'_>,
+    policy: AppliedPolicy,
+    now: DirectoryTime,
+) -> Result<EntryFacts<'_>, Unreadable> {
+    let entry = visible.entry;
+    let id = entry.values("entryUUID").first().ok_or(Unreadable::Hidden("entryUUID"))?;
+    let change = match visible.time("pwdChangedTime") {
+        Some(time) => PasswordChange::Password(time),
+        None if visible.hides("pwdChangedTime") => PasswordChange::Hidden,
+        None => PasswordChange::Never,
+    };
+    let failures = entry
+        .values("pwdFailureTime")
+        .iter()
+        .filter_map(|value| std::str::from_utf8(value).ok().and_then(DirectoryTime::from_generalized));
+    let counting =
+        failures.clone().filter(|failed| policy.enforced.limits().is_none_or(|enforced| enforced.counts(*failed, now)));
+    let [listed, counting] =
+        [failures.clone().count(), counting.count()].map(|it| u32::try_from(it).unwrap_or(u32::MAX));
+    Ok(EntryFacts {
+        id,
+        change,
+        last_write: None,
+        key_version: None,
+        failures: (!visible.hides("pwdFailureTime")).then_some(counting),
+        aged_failures: listed - counting,
+        last_failure: failures.clone().max(),
+        failures_began: failures.min(),
+        is_edited_since_failure: false,
+        expired_password: None,
+        lock: Lock::Open,
+        status: AccountStatus::Usable,
+    })
+}
