@@ -12,8 +12,9 @@ use super::running::Running;
 use super::systems::{self, Behind};
 use super::works::Bench;
 
-const SHORT_RUN: u32 = 500;
-/// The long run has so many more operations for each second of a window: 10,000 by default.
+/// The first operations fill tables and open connections, and are not counted.
+const WARM_UP: u32 = 500;
+/// So many operations are counted for each second of a window: 10,000 by default.
 const OPERATIONS_A_SECOND: f64 = 5_000.0;
 
 /// An operation, and the proxy that does it.
@@ -55,25 +56,21 @@ impl Bench {
         Ok(())
     }
 
-    /// Returns the instructions of one operation. A short run is subtracted, which has the same first operations.
+    /// Returns the instructions of one operation.
     fn instructions(&self, program: &Path, operation: &Operation<'_>) -> Result<f64> {
         let Operation { behind, members, sections, prepare, load } = *operation;
-        let of_run = |operations: u32| -> Result<f64> {
-            let counts: Vec<_> =
-                (0..members).map(|number| self.yard.file(&format!("callgrind-{number}.out"))).collect();
-            let proxies = systems::under_callgrind(&self.yard, program, behind, sections, &counts)?;
-            prepare(&proxies)?;
-            proxies.iter().try_for_each(|proxy| switch_counting(proxy, "on"))?;
-            self.load_once(&proxies[0], &format!("{load} --conns 1 --operations {operations}"))?;
-            proxies.iter().try_for_each(|proxy| switch_counting(proxy, "off"))?;
-            drop(proxies);
-            counts.iter().map(|file| take_count(file)).sum()
-        };
-        let more = (self.secs * OPERATIONS_A_SECOND).ceil() as u32;
-        let long = of_run(SHORT_RUN + more)?;
-        let short = of_run(SHORT_RUN)?;
-        ensure!(long > short, "{}: the short run took {short} instructions, the long one {long}", program.display());
-        Ok((long - short) / f64::from(more))
+        let counts: Vec<_> = (0..members).map(|number| self.yard.file(&format!("callgrind-{number}.out"))).collect();
+        let proxies = systems::under_callgrind(&self.yard, program, behind, sections, &counts)?;
+        prepare(&proxies)?;
+        let run = |operations: u32| self.load_once(&proxies[0], &format!("{load} --conns 1 --operations {operations}"));
+        let operations = (self.secs * OPERATIONS_A_SECOND).ceil() as u32;
+        run(WARM_UP)?;
+        proxies.iter().try_for_each(|proxy| switch_counting(proxy, "on"))?;
+        run(operations)?;
+        proxies.iter().try_for_each(|proxy| switch_counting(proxy, "off"))?;
+        drop(proxies);
+        let total: f64 = counts.iter().map(|file| take_count(file)).sum::<Result<_>>()?;
+        Ok(total / f64::from(operations))
     }
 }
 
