@@ -65,6 +65,7 @@ simulation: ## the simulations with seeds of the day: SEEDS=100000 of them, or t
 	@.ci/need cargo cc
 	@BINDPROXY_SIMULATION_SEEDS=$(or $(SEEDS),100000) BINDPROXY_SIMULATION_FIRST=$(or $(FROM),$(shell date +%Y%m%d)000000) \
 	  cargo test --locked --release --package bindproxy-tests --test simulation promises_hold -- --nocapture
+	@$(if $(FROM),,cargo test --locked --release --package bindproxy-tests --test simulation slow::faults_ -- --ignored)
 
 exhaustive: ## the promises of the soft lockout in every order of steps, at each kind of directory and thresholds from 2 to 5
 	@.ci/need cargo cc

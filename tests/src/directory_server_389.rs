@@ -22,7 +22,7 @@ pub const MANAGER_PASSWORD: &str = "manager-password";
 
 const PROGRAMS: [&str; 2] = ["/usr/sbin/ns-slapd", "/usr/sbin/dscreate"];
 
-/// Builds an instance below the directory `$1` with the ports `$2` and `$3` (TLS).
+/// Builds an instance below the directory `$1` with the ports `$2` and `$3` (TLS), and a certificate if `$4`.
 ///
 /// `dscreate` knows one prefix, `/usr`, and asks systemd to start what it made. A private copy of
 /// its templates with every path moved below a prefix of ours avoids both. The password policy goes
@@ -59,7 +59,7 @@ root_dn = cn=Directory Manager
 root_password = manager-password
 port = $port
 secure_port = $secure
-self_sign_cert = True
+self_sign_cert = $4
 [backend-userroot]
 suffix = dc=example,dc=org
 create_suffix_entry = True
@@ -87,6 +87,15 @@ impl DirectoryServer389 {
     }
 
     pub fn start() -> Option<Self> {
+        Self::create(true)
+    }
+
+    /// Saves the seconds that `dscreate` takes for two RSA keys.
+    pub fn start_without_tls() -> Option<Self> {
+        Self::create(false)
+    }
+
+    fn create(has_tls: bool) -> Option<Self> {
         if !packages::installed(&PROGRAMS) {
             return None;
         }
@@ -101,7 +110,7 @@ impl DirectoryServer389 {
             Command::new("setpriv")
                 .args(["--reuid", "dirsrv", "--regid", "dirsrv", "--clear-groups", "sh", "-c", CREATE, "sh"])
                 .arg(scratch.path())
-                .args([address.port().to_string(), secure_address.port().to_string()]),
+                .args([address.port().to_string(), secure_address.port().to_string(), has_tls.to_string()]),
             &scratch.join("dscreate.log"),
         );
         let status = creation.wait(Duration::from_secs(180));

@@ -50,7 +50,7 @@ impl FreeIpa {
     }
 
     pub fn start() -> Option<Self> {
-        let server = DirectoryServer389::start()?;
+        let server = DirectoryServer389::start_without_tls()?;
         server.turn_access_log_off();
         install(&server);
         Some(Self { front: Front::before(server.endpoint(), Plugins::start(server.admin())), server })

@@ -24,7 +24,7 @@ pub(crate) fn add_rule(directory: &DirectoryServer389, reader: &str) {
 /// On a server of its own, because other tests add people whom everybody may read.
 #[test]
 fn the_suggested_access_rule_is_needed_and_enough_to_read_accounts() {
-    let Some(directory) = &DirectoryServer389::start() else { return };
+    let Some(directory) = &DirectoryServer389::start_without_tls() else { return };
     let reader = directory.add_user("poor-reader", "reader-password");
     let dn = directory.add_user("hidden", "right");
     let reading = Reading::start(directory, &reader, "reader-password");
@@ -43,7 +43,7 @@ fn the_suggested_access_rule_is_needed_and_enough_to_read_accounts() {
 /// A missing account is tried again, so a wrong password must not be taken for one.
 #[test]
 fn a_missing_reader_account_is_distinguished_from_a_hidden_one() {
-    let Some(directory) = &DirectoryServer389::start() else { return };
+    let Some(directory) = &DirectoryServer389::start_without_tls() else { return };
     let is_missing = |name: &str| {
         let reading = Reading::start(directory, name, "wrong");
         wait::until_true("the refusal", PATIENCE, || reading.access()["reason"] == "CredentialsRefused");

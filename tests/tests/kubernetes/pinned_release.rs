@@ -4,7 +4,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
-use bindproxy_tests::kubernetes::{Proxies, Upstream, cluster, released, with_namespace};
+use bindproxy_tests::kubernetes::{Proxies, Upstream, cluster, extent, released, with_namespace};
 use bindproxy_tests::releases::{self, Release};
 
 const REPOSITORY: &str = "localhost/bindproxy";
@@ -22,7 +22,12 @@ fn a_pinned_release_becomes_ready_serves_and_loads_changes() {
             let spec = format!("replicas: 2\nimage: {image}\nupstreams: [{}]", directory.clear("dc1"));
             namespace.bind_proxy(&format!("corp-{release}"), &spec)
         };
-        for proxies in releases::all().into_iter().map(start).collect::<Vec<_>>() {
+        let mut pinned = releases::all();
+        if !extent::full() {
+            pinned.truncate(1);
+            pinned.extend(releases::previous());
+        }
+        for proxies in pinned.into_iter().map(start).collect::<Vec<_>>() {
             proxies.ready();
             let (pods, hash) = (proxies.incarnations(), applied_hash(&proxies));
             assert!(pods.iter().all(|(_, _, restarts)| *restarts == 0), "{pods:?}");

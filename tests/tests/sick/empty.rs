@@ -154,7 +154,7 @@ fn the_help_desk_asks_a_server_that_has_its_entries() {
 
 #[test]
 fn the_reader_account_shows_that_389_ds_has_only_its_base_entry() {
-    let (Some(new), Some(filled)) = (DirectoryServer389::start(), Server::server_389()) else { return };
+    let (Some(new), Some(filled)) = (DirectoryServer389::start_without_tls(), Server::server_389()) else { return };
     let both = Configuration::default().upstream("new", &new.endpoint(), "priority: 0");
     let both = both.upstream("filled", &filled.endpoint(), "priority: 1").section("upstreamPolicy", BRISK);
     let scratch = Scratch::new("new");

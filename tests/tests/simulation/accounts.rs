@@ -183,6 +183,7 @@ mod slow {
     }
 
     #[test]
+    #[ignore = "tests the oracle, and is run by `make simulation`"]
     fn faults_in_the_rules_for_accounts_are_found() {
         for fault in [
             Fault::NoTurns,
@@ -199,6 +200,7 @@ mod slow {
     }
 
     #[test]
+    #[ignore = "tests the oracle, and is run by `make simulation`"]
     fn faults_in_the_limit_on_guessing_are_found() {
         for fault in [Fault::NoLimit, Fault::NoExtraGuesses, Fault::SpraysAreNotCounted, Fault::ApplicationsAreNotNamed]
         {

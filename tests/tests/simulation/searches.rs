@@ -22,6 +22,7 @@ mod slow {
     }
 
     #[test]
+    #[ignore = "tests the oracle, and is run by `make simulation`"]
     fn faults_in_the_rules_for_searches_are_found() {
         for fault in [
             Fault::WritesAreNotTold,

@@ -95,6 +95,7 @@ mod slow {
     }
 
     #[test]
+    #[ignore = "tests the oracle, and is run by `make simulation`"]
     fn faults_that_are_built_in_are_found() {
         for fault in [
             Fault::TtlsDoNotGrow,

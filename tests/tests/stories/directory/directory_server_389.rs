@@ -22,7 +22,7 @@ pub(crate) fn shared() -> Option<&'static DirectoryServer389> {
 }
 
 fn start() -> Option<DirectoryServer389> {
-    let server = DirectoryServer389::start()?;
+    let server = DirectoryServer389::start_without_tls()?;
     server.turn_access_log_off();
     front::replace(&mut server.admin(), "cn=config", &[("nsslapd-pwpolicy-local", "on")]);
     for rights in Rights::ALL {

@@ -15,6 +15,7 @@ use serde_json::Value;
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::repository;
+use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::kubectl::must;
 use bindproxy_tests::kubernetes::network::Name;
 use bindproxy_tests::kubernetes::registry::Registry;
@@ -32,6 +33,9 @@ const REGISTRY: &str = "registry.example.org";
 
 #[test]
 fn the_guide_leads_from_images_through_an_update_to_the_soft_lockout_and_back() {
+    if !full_or_skip("the going-live guide") {
+        return;
+    }
     let Some(release) = releases::previous() else { return };
     let Some(own) = cluster().own_or_skip("the going-live guide") else { return };
     alone_with_namespace("going-live", |namespace| {
