@@ -31,7 +31,7 @@ pub(super) struct Operation<'a> {
 }
 
 impl Bench {
-    /// Adds the figure of an operation's instructions, as a multiple of those of `baseline` if there is one.
+    /// Adds the figure of an operation's fewest instructions, as a multiple of those of `baseline` if there is one.
     pub(super) fn compare_instructions(
         &mut self,
         work: &str,
@@ -39,18 +39,23 @@ impl Bench {
         baseline: Option<&Path>,
         target: Target,
     ) -> Result<()> {
-        let ours = self.instructions(&systems::program(&self.yard), operation)?;
-        self.figures.push(match baseline {
-            Some(baseline) => {
-                let theirs = self.instructions(baseline, operation)?;
-                Figure::single(
-                    work,
-                    "instructions / baseline",
-                    target,
-                    ours / theirs,
-                    format!("{ours:.0} / {theirs:.0}"),
-                )
+        // Timers and the members' handshakes add up to 3 % to a run, and nothing takes instructions away.
+        let mut ours = f64::MAX;
+        let mut theirs = None;
+        for _ in 0..self.rounds {
+            ours = ours.min(self.instructions(&systems::program(&self.yard), operation)?);
+            if let Some(baseline) = baseline {
+                theirs = Some(self.instructions(baseline, operation)?.min(theirs.unwrap_or(f64::MAX)));
             }
+        }
+        self.figures.push(match theirs {
+            Some(theirs) => Figure::single(
+                work,
+                "instructions / baseline",
+                target,
+                ours / theirs,
+                format!("{ours:.0} / {theirs:.0}"),
+            ),
             None => Figure::single(work, "instructions", Target::Shown, ours, "--baseline compares".to_owned()),
         });
         Ok(())
