@@ -12,6 +12,7 @@ use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::dashboard::Dashboard;
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{LDAP_PORT, Outcome, login};
+use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::upstream::{clear, scripted};
 use bindproxy_tests::kubernetes::{Clients, Namespace, Upstream, cluster, with_namespace};
 use bindproxy_tests::scratch::Scratch;
@@ -146,6 +147,9 @@ fn alerts_fire_for_storms_full_caches_many_connections_and_rejected_peers() {
 
 #[test]
 fn alerts_fire_for_refused_configurations_and_expiring_certificates() {
+    if !full_or_skip("the test of the alerts about configurations and certificates") {
+        return;
+    }
     with_namespace("alerts-configuration", |namespace| {
         let Some(watch) = Watch::over(&[namespace.name()]) else { return };
         let directory = Upstream::shared();
@@ -187,6 +191,9 @@ fn alerts_fire_for_refused_configurations_and_expiring_certificates() {
 
 #[test]
 fn pods_that_hang_or_restart() {
+    if !full_or_skip("the test of the alerts about pods that hang") {
+        return;
+    }
     if cluster().own_or_skip("pods_that_hang_or_restart").is_none() {
         return;
     }

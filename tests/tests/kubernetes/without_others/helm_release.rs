@@ -164,6 +164,9 @@ fn an_update_from_the_previous_release_fails_no_login_and_forgets_no_failure() {
 /// BindProxies in the values come with the release, are asked by `helm test`, and go when they leave the values.
 #[test]
 fn helm_test_asks_the_proxies_of_the_values() {
+    if !full_or_skip("`helm test`") {
+        return;
+    }
     changing_the_release("helm-test", |namespace| {
         let directory = Upstream::shared();
         let bind_proxies = format!(

@@ -33,6 +33,9 @@ const APPLIED: Duration = Duration::from_secs(900);
 /// The target: 30 MB with one BindProxy, next to no time on a processor, and no write while nothing changes.
 #[test]
 fn the_idle_operator_stays_below_30_mb_with_one_bind_proxy() {
+    if !full_or_skip("one BindProxy at rest") {
+        return;
+    }
     alone_with_namespace("footprint", |namespace| {
         let cluster = namespace.cluster();
         if cluster.own_or_skip("the operator's footprint").is_none() {
