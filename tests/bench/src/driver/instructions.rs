@@ -39,7 +39,7 @@ impl Bench {
         baseline: Option<&Path>,
         target: Target,
     ) -> Result<()> {
-        // Timers and the members' handshakes add up to 3 % to a run, and nothing takes instructions away.
+        // Timers and the members' handshakes add a few percent to a run, and nothing takes instructions away.
         let mut ours = f64::MAX;
         let mut theirs = None;
         for _ in 0..self.rounds {
