@@ -25,6 +25,7 @@ const EARLIER_RELEASES: [(&str, &str); CONFIG_SCHEMA as usize] = [
     ("66ea475", include_str!("fields/66ea475.txt")),
     ("8871b47", include_str!("fields/8871b47.txt")),
     ("085b858", include_str!("fields/085b858.txt")),
+    ("3f1c207", include_str!("fields/3f1c207.txt")),
 ];
 
 /// The first releases do not report their schema.
@@ -58,6 +59,7 @@ impl Release {
             "0.3.0" => "66ea475",
             "0.4.0" => "8871b47",
             "0.5.0" => "085b858",
+            "0.6.0" => "3f1c207",
             other => other,
         };
         let earlier = EARLIER_RELEASES.iter().position(|(known, _)| *known == name).map(Self::Earlier);
