@@ -11,6 +11,7 @@ use std::time::Duration;
 use bindproxy::clock::Clock;
 use bindproxy::tls::{self, HandshakeError, HandshakeScheduler, MAX_HANDSHAKE_STEPS_PER_ROUND, ServerConfigs};
 use bindproxy_testkit::certificates::{self, Signer};
+use bindproxy_testkit::open_files;
 use bindproxy_testkit::wait::PATIENCE;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
@@ -47,6 +48,7 @@ struct Crowd {
 
 impl Crowd {
     fn new() -> Self {
+        open_files::allow_many();
         let mut config = (*Signer::new("authority").sign(&certificates::server(&[])).server_config()).clone();
         let signatures = Arc::new(Signatures { certificate: config.cert_resolver, count: AtomicUsize::new(0) });
         config.cert_resolver = signatures.clone();

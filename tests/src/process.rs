@@ -8,9 +8,9 @@ use std::sync::Once;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rustix::process::{Pid, Resource, Rlimit, Signal};
+use rustix::process::{Pid, Signal};
 
-use crate::{reaper, wait};
+use crate::{open_files, reaper, wait};
 
 /// Logs of the processes that are running, for the report of a failing test.
 static LOGS: Mutex<Vec<(String, PathBuf)>> = Mutex::new(Vec::new());
@@ -33,7 +33,7 @@ impl Process {
     /// appended to `log`.
     pub fn start(name: &str, command: &mut Command, log: &Path) -> Self {
         show_logs_on_panic();
-        allow_many_files();
+        open_files::allow_many();
         let output = File::options().create(true).append(true).open(log).expect("open the log file");
         let errors = output.try_clone().expect("duplicate the log file's descriptor");
         let child = command
@@ -199,17 +199,6 @@ fn tail(log: &Path) -> String {
     let lines: Vec<&str> = text.lines().collect();
     let shown = &lines[lines.len().saturating_sub(SHOWN_LINES)..];
     shown.iter().map(|line| line.chars().take(SHOWN_CHARACTERS).collect::<String>()).collect::<Vec<_>>().join("\n")
-}
-
-/// The tests of one binary together open more connections than the usual limit of 1,024 files allows. Servers inherit
-/// the limit, and slapd allocates memory for all of it.
-fn allow_many_files() {
-    const FILES: u64 = 16_384;
-    let Rlimit { current, maximum } = rustix::process::getrlimit(Resource::Nofile);
-    if current.is_some_and(|current| current < FILES) {
-        let current = Some(maximum.map_or(FILES, |maximum| maximum.min(FILES)));
-        rustix::process::setrlimit(Resource::Nofile, Rlimit { current, maximum }).expect("raise the limit of files");
-    }
 }
 
 /// A failing test shows the end of every running server's log.

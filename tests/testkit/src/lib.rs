@@ -14,6 +14,7 @@ pub mod certificates;
 pub mod cluster;
 pub mod forwarder;
 pub mod ldap;
+pub mod open_files;
 pub mod ports;
 pub mod probes;
 pub mod reaper;
