@@ -44,6 +44,7 @@ pub mod samba;
 pub mod saslauthd;
 pub mod simulation;
 pub mod slapd;
+mod slapd_tls;
 pub mod spray;
 pub mod stale_device;
 pub mod test_directory;

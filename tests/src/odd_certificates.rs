@@ -23,7 +23,12 @@ pub fn expired(slapd: &Slapd) -> String {
 /// What `openssl req -x509` makes, which most instructions on the web end with: an authority that signed itself.
 pub const SELF_SIGNED: &str =
     "openssl req -x509 -newkey rsa:2048 -nodes -days 30 -subj /CN=ldap.corp.example -keyout server.key -out server.crt";
-/// What `openssl x509 -req` makes: no extensions, and so version 1.
-pub const VERSION_1: &str =
-    "openssl req -new -newkey rsa:2048 -nodes -subj /CN=ldap.corp.example -keyout server.key -out request.pem
-    openssl x509 -req -in request.pem -signkey server.key -days 30 -out server.crt";
+/// Returns the script for a certificate that has signed itself, and is of version 1.
+pub fn version_1() -> String {
+    format!("{REQUEST_VERSION_1} -newkey rsa:2048 -nodes -days 30 -subj /CN=ldap.corp.example -keyout server.key -out server.crt")
+}
+
+/// The beginning of a command that makes a certificate without extensions, and so of version 1. From 3.2 on, OpenSSL does
+/// that only with an option that earlier versions refuse.
+pub const REQUEST_VERSION_1: &str =
+    "openssl req -x509 -config /dev/null $(openssl req -help 2>&1 | grep -o -e -x509v1)";

@@ -12,6 +12,7 @@ use crate::process::{self, Process};
 use crate::proxy::with_file;
 use crate::request::{self, Change};
 use crate::scratch::Scratch;
+pub use crate::slapd_tls::TlsOffer;
 use crate::wait::Stopwatch;
 use crate::{packages, ports};
 
@@ -24,6 +25,7 @@ pub const ADMIN_PASSWORD: &str = "admin-password";
 /// The loader replaces `$LIB` by the directory of the architecture.
 pub(crate) const FAKE_TIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
 const CONFIGURATION: &str = "slapd.conf";
+const OPENSSL_CONFIGURATION: &str = "openssl.cnf";
 const SASL: &str = "sasl2";
 const PROGRAMS: [&str; 2] = ["/usr/sbin/slapd", "/usr/sbin/slapadd"];
 
@@ -38,6 +40,7 @@ pub struct Settings {
     pub allows_version_2: bool,
     /// `TLSVerifyClient demand`: no TLS without a certificate of the client.
     pub demands_certificates: bool,
+    pub tls: TlsOffer,
     pub entries: String,
     /// Starts without any entry, as a replica that was rebuilt, until [`Slapd::fill`].
     pub is_empty: bool,
@@ -136,6 +139,7 @@ impl Slapd {
         let _identity = authority.server("server", &names);
         std::fs::create_dir(scratch.join("db")).expect("make the database's directory");
         let configuration = scratch.write(CONFIGURATION, configuration(scratch.path(), settings));
+        scratch.write(OPENSSL_CONFIGURATION, settings.tls.openssl_configuration());
         if let Some(socket) = &settings.saslauthd {
             std::fs::create_dir(scratch.join(SASL)).expect("make the directory for SASL");
             let options = format!("pwcheck_method: saslauthd\nsaslauthd_path: {}\n", socket.display());
@@ -199,6 +203,7 @@ impl Slapd {
 
     /// Starts it anew with other settings, and with the entries that it has.
     pub fn reconfigure(&mut self, settings: &Settings) {
+        self.scratch.write(OPENSSL_CONFIGURATION, settings.tls.openssl_configuration());
         self.restart_with(&configuration(self.scratch.path(), settings));
     }
 
@@ -394,6 +399,7 @@ fn launch(
     command.arg("-f").arg(scratch.join(CONFIGURATION));
     command.arg("-h").arg(format!("ldap://{plain} ldaps://{secure} {unix}"));
     command.args(["-d", if evidence == Evidence::Log { "256" } else { "none" }]);
+    command.env("OPENSSL_CONF", scratch.join(OPENSSL_CONFIGURATION));
     if clock_lead != 0 {
         command.env("LD_PRELOAD", FAKE_TIME).env("FAKETIME", format!("{clock_lead:+}"));
     }
@@ -412,6 +418,7 @@ fn configuration(directory: &Path, settings: &Settings) -> String {
     let lockout = if settings.shows_lockout { "ppolicy_use_lockout" } else { "" };
     let netscape = if settings.sends_netscape_controls { "ppolicy_send_netscape_controls true" } else { "" };
     let certificates = if settings.demands_certificates { "demand" } else { "try" };
+    let cipher_suites = settings.tls.directive();
     let sync_module = if settings.provides_sync { "moduleload syncprov" } else { "" };
     let sync = if settings.provides_sync { "overlay syncprov" } else { "" };
     let sync_subentry = if settings.has_sync_subentry { "sync_use_subentry true" } else { "" };
@@ -489,6 +496,7 @@ TLSCACertificateFile {directory}/tls/ca.crt
 TLSCertificateFile {directory}/tls/server.crt
 TLSCertificateKeyFile {directory}/tls/server.key
 TLSVerifyClient {certificates}
+{cipher_suites}
 sasl-secprops none
 sizelimit unlimited
 {log_level}

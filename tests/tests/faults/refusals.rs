@@ -6,6 +6,7 @@ use std::process::Command;
 use bindproxy_directory::script::ScriptedResult;
 use bindproxy_directory::{Behaviour, Match};
 use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::odd_certificates::REQUEST_VERSION_1;
 use bindproxy_tests::proxy::{Proxy, binary};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::{self, PATIENCE};
@@ -121,10 +122,11 @@ fn a_client_with_old_tls_is_logged() {
 fn a_certificate_of_version_1_is_named_in_each_role() {
     let files = Scratch::new("version-1");
     shell(
-        "key='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'
-         openssl req -x509 $key -subj /CN=authority -keyout ca.key -out ca.crt
-         openssl req -new $key -subj /CN=printer -keyout old.key -out request.pem
-         openssl x509 -req -in request.pem -CA ca.crt -CAkey ca.key -set_serial 2 -out old.crt",
+        &format!(
+            "key='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'
+             openssl req -x509 $key -subj /CN=authority -keyout ca.key -out ca.crt
+             {REQUEST_VERSION_1} $key -subj /CN=printer -CA ca.crt -CAkey ca.key -keyout old.key -out old.crt"
+        ),
         &files,
     );
     let fields = format!("clientCertificate: Required, clientCAFile: {}", files.join("ca.crt").display());

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bindproxy_tests::process::{self, Process};
 use bindproxy_tests::proxy::{Configuration, binary};
 use bindproxy_tests::scratch::Scratch;
-use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::slapd::{Settings, Slapd, TlsOffer};
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{odd_certificates, ports};
 
@@ -88,8 +88,8 @@ impl Site {
 
 #[test]
 fn the_curve_p521_and_ecdsa_with_sha512_work_with_a_directory() {
-    for global in ["TLSCipherSuite NORMAL", "TLSCipherSuite NORMAL:-VERS-TLS1.3"] {
-        let Some(mut slapd) = Slapd::start(&Settings { global, ..Settings::default() }) else { return };
+    for tls in [TlsOffer::All, TlsOffer::Version12] {
+        let Some(mut slapd) = Slapd::start(&Settings { tls, ..Settings::default() }) else { return };
         let site = Site::of(
             r#"root "$p521"; sign issuing root "$p256" $authority -sha384; sign server issuing "$p521" $host -sha512"#,
         );
@@ -193,15 +193,11 @@ fn a_key_of_the_server_that_cannot_be_verified_is_not_to_be_pinned() {
     }
 }
 
-/// GnuTLS, with which Debian builds slapd, refuses in other ways than OpenSSL.
+/// GnuTLS, with which Debian 12 builds slapd, refuses in other ways than OpenSSL.
 #[test]
 fn a_directory_with_nothing_in_common_is_told_what_to_offer() {
-    for (global, key) in [
-        ("TLSCipherSuite NORMAL", "ed448"),
-        ("TLSCipherSuite NORMAL:-VERS-TLS1.3", "ed448"),
-        ("TLSCipherSuite NORMAL:-VERS-TLS1.3:-AEAD", "$p256"),
-    ] {
-        let Some(mut slapd) = Slapd::start(&Settings { global, ..Settings::default() }) else { return };
+    for (tls, key) in [(TlsOffer::All, "ed448"), (TlsOffer::Version12, "ed448"), (TlsOffer::WithoutAead, "$p256")] {
+        let Some(mut slapd) = Slapd::start(&Settings { tls, ..Settings::default() }) else { return };
         let site = Site::of(&format!(r#"root "$p256"; sign server root "{key}" $host"#));
         site.give_to(&mut slapd);
         fails(&site.upstream(slapd.ldaps().socket_address().port(), "caFile", "root.pem"), &[OTHER_KEY]);

@@ -51,7 +51,8 @@ fn a_client_gets_the_group_that_it_prefers_without_a_second_hello() {
     ] {
         let mut client = Command::new("openssl");
         let (_, said) = process::outcome(client.args(["s_client", "-msg", "-groups", groups, "-connect", &address]));
-        let key = said.lines().find(|line| line.starts_with("Server Temp Key")).expect(&said);
+        // OpenSSL 3.0 says "Server Temp Key", and 3.5 "Peer Temp Key".
+        let key = said.lines().find(|line| line.contains(" Temp Key: ")).expect(&said);
         assert!(key.contains(chosen) && said.matches("ClientHello").count() == 1, "{groups}: {said}");
     }
 }

@@ -6,11 +6,11 @@ use std::process::Command;
 
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::ldap::Endpoint;
-use bindproxy_tests::odd_certificates::{SELF_SIGNED, VERSION_1, expired, with_certificate};
+use bindproxy_tests::odd_certificates::{SELF_SIGNED, expired, version_1, with_certificate};
 use bindproxy_tests::process;
 use bindproxy_tests::proxy::{Configuration, binary};
 use bindproxy_tests::scratch::Scratch;
-use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::slapd::{Settings, Slapd, TlsOffer};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
@@ -101,7 +101,7 @@ fn each_mistake_is_reported_with_its_remedy() {
     with_certificate(&mut slapd, &copy);
     fails(&tls(secure, &format!("mode: LDAPS, caFile: {ca}")), &["expired at 2021-01-01T00:00:00Z", "renew"]);
 
-    for (script, told) in [(SELF_SIGNED, "is self-signed"), (VERSION_1, "version 1")] {
+    for (script, told) in [(SELF_SIGNED, "is self-signed"), (&version_1(), "version 1")] {
         with_certificate(&mut slapd, script);
         let certificate = slapd.authority().ca_file.with_file_name("server.crt");
         for ca_file in [String::new(), format!(", caFile: {}", certificate.display())] {
@@ -129,15 +129,9 @@ mod slow {
         let folder = slapd.authority().ca_file.parent().expect("a folder").to_owned();
         let copy = expired(&slapd);
         let pinned = |name: &str| format!("host: 127.0.0.1, port: {}, tls: {{mode: LDAPS, {name}}}", secure.port());
-        let conf = folder.with_file_name("slapd.conf");
-        let original = std::fs::read_to_string(&conf).expect("slapd's configuration");
-        for priorities in ["NORMAL:-VERS-TLS1.3", "NORMAL"] {
-            std::fs::write(
-                &conf,
-                original.replace("TLSVerifyClient", &format!("TLSCipherSuite {priorities}\nTLSVerifyClient")),
-            )
-            .expect("write slapd's configuration");
-            for script in [SELF_SIGNED, VERSION_1, &copy] {
+        for tls in [TlsOffer::Version12, TlsOffer::All] {
+            slapd.reconfigure(&Settings { tls, ..Settings::default() });
+            for script in [SELF_SIGNED, &version_1(), &copy] {
                 with_certificate(&mut slapd, &format!("{script}\ncp server.crt pinned.pem"));
                 let file = folder.join("pinned.pem");
                 works(&pinned(&format!("pinnedCertificateFile: {}", file.display())));
