@@ -51,5 +51,5 @@ pub mod test_directory;
 pub mod two_directories;
 
 pub use bindproxy_testkit::{
-    ber, certificates, cluster, forwarder, ldap, open_files, ports, probes, reaper, request, saved, scrape, scratch, socket, wait,
+    ber, certificates, cluster, environment, forwarder, ldap, open_files, ports, probes, reaper, request, saved, scrape, scratch, socket, wait,
 };

@@ -114,9 +114,18 @@ fn in_standard_places() -> Vec<PathBuf> {
 }
 
 fn standard_places(home: Option<&Path>, exists: impl Fn(&Path) -> bool) -> Vec<PathBuf> {
-    let of_system = Some(PathBuf::from("/etc/bindproxy/bindproxy.yaml"));
+    let of_system = Some(system_file());
     let of_user = home.map(|home| home.join(".config/bindproxy/bindproxy.yaml"));
     [of_system, of_user, Some(LOCAL_FILE.into())].into_iter().flatten().filter(|file| exists(file)).collect()
+}
+
+/// The tests name another file, or they would ask and flush a proxy that is installed on their machine. A release build
+/// ignores the variable.
+fn system_file() -> PathBuf {
+    match environment::value("BINDPROXY_TESTS_SYSTEM_FILE") {
+        Some(file) if cfg!(debug_assertions) => file.into(),
+        _ => "/etc/bindproxy/bindproxy.yaml".into(),
+    }
 }
 
 fn or_local_file(found: Vec<PathBuf>) -> Vec<PathBuf> {

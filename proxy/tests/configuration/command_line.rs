@@ -3,16 +3,14 @@
 use std::process::{Command, Output};
 
 use bindproxy::cli::{self, Cli};
+use bindproxy_testkit::environment;
 use clap::CommandFactory as _;
 
 use super::folder::{FULL, Folder};
 
 pub(super) fn bindproxy(folder: &Folder) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_bindproxy"));
+    let mut command = environment::isolated(env!("CARGO_BIN_EXE_bindproxy"));
     command.current_dir(folder.path());
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("BINDPROXY_")) {
-        command.env_remove(name);
-    }
     command
 }
 

@@ -148,6 +148,7 @@ fn an_address_that_cannot_be_read_is_an_error_and_not_the_default() {
 
 /// These need root, to give files to another user and to become that user.
 mod slow {
+    use bindproxy_testkit::environment;
     use std::os::unix::process::CommandExt as _;
 
     use super::*;
@@ -177,8 +178,8 @@ mod slow {
         assert!(Command::new("cp").arg(env!("CARGO_BIN_EXE_bindproxy")).arg(&program).status().unwrap().success());
         fs::set_permissions(site.folder.path(), Permissions::from_mode(0o755)).unwrap();
         fs::set_permissions(site.folder.path().join(".config"), Permissions::from_mode(0o700)).unwrap();
-        let mut command = Command::new(program);
-        command.args(["flush", "--all"]).env_clear().env("HOME", site.folder.path()).current_dir(site.folder.path());
+        let mut command = environment::isolated(program);
+        command.args(["flush", "--all"]).env_remove("SUDO_UID").env("HOME", site.folder.path()).current_dir(site.folder.path());
         site.assert_used(command.uid(OTHER_USER));
     }
 }

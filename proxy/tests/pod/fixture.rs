@@ -7,6 +7,7 @@ use std::process::Command;
 use bindproxy::config;
 use bindproxy::server::Server;
 use bindproxy_status::PodStatus;
+use bindproxy_testkit::environment;
 use bindproxy_testkit::certificates::{self, Signer};
 use bindproxy_testkit::scrape::get;
 use bindproxy_testkit::scratch::Scratch;
@@ -27,11 +28,7 @@ pub(crate) fn start(path: &Path) -> Server {
 
 /// The program, with none of the variables of whoever runs the tests.
 pub(crate) fn program() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_bindproxy"));
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("BINDPROXY_")) {
-        command.env_remove(name);
-    }
-    command
+    environment::isolated(env!("CARGO_BIN_EXE_bindproxy"))
 }
 
 pub(crate) fn status(admin: SocketAddr) -> PodStatus {

@@ -12,6 +12,7 @@
 pub mod ber;
 pub mod certificates;
 pub mod cluster;
+pub mod environment;
 pub mod forwarder;
 pub mod ldap;
 pub mod open_files;

@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::process::Command;
 
+use bindproxy_tests::environment;
 use bindproxy_tests::proxy::{Configuration, binary};
 use bindproxy_tests::reading::{ask, check};
 use bindproxy_tests::request::Change;
@@ -198,7 +199,7 @@ fn the_commands_find_the_file_that_run_finds() {
     proxy.write_text(&text);
     proxy.reload();
     let status = |arguments: &[&str]| {
-        process::outcome(Command::new(binary()).arg("status").args(arguments).current_dir(files.path()))
+        process::outcome(environment::isolated(binary()).arg("status").args(arguments).current_dir(files.path()))
     };
     wait::until_true("the token", PATIENCE, || !status(&["--admin", &proxy.admin_url()]).0.success());
     files.write("bindproxy.yaml", text);
