@@ -31,57 +31,6 @@ const FACTS: usize = 4_000;
 /// A message carries equal answers only once. With so many different ones, no two facts in a message share an answer.
 const ANSWERS: usize = 200;
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_that_does_not_read_delays_no_client_and_gets_anti_entropy_later() {
-    let directory = directory().await;
-    let (files, socket) = (Arc::new(Scratch::new("members")), listener());
-    let cluster = Cluster::at(files.path(), CLUSTER, &[free_address(), socket.local_addr().unwrap()]);
-    let honest = start(&cluster.member(0), &directory, &files);
-    let shared = honest.server.shared.clone();
-    let path = write(&cluster.member(1), directory.addr().port(), "", &files);
-    let tls = config::load(&path).unwrap().material.cluster.unwrap();
-    let (stream, _) = socket.accept().await.unwrap();
-    let stream = TlsAcceptor::from(tls.server).accept(stream).await.unwrap();
-    let (mut reading, mut writing) = tokio::io::split(stream);
-    let mut unread = Vec::new();
-    assert!(matches!(receive(&mut reading, &mut unread).await, Message::Hello(_)));
-    send(&mut writing, &Message::Hello(hello(&shared))).await;
-    eventually("the honest one serves", || honest.is_open()).await;
-    let (answers, mut answered) = mpsc::unbounded_channel();
-    // Keep sending pings. Otherwise the honest member would close the connection for being silent.
-    let pinging = tokio::spawn(async move {
-        for number in 0.. {
-            send(&mut writing, &Message::Ping { now: Tick(1), number }).await;
-            if let Ok(answer) = tokio::time::timeout(Duration::from_millis(500), answered.recv()).await {
-                send(&mut writing, &answer.unwrap()).await;
-            }
-        }
-    });
-    tokio::task::block_in_place(|| (0..FACTS).for_each(|number| record_failure(&shared, number)));
-    eventually("the queue overflows", || honest.metric("bindproxy_cluster_dropped_total") > 0.0).await;
-    assert_eq!(honest.bind(ALICE, "stale").await, 49, "clients notice nothing");
-    assert_eq!(honest.metric("bindproxy_cluster_links{direction=\"out\"}"), 1.0, "it is still a member");
-    // The mute member reads again. It gets the facts that fitted into the queue, and then a request to compare.
-    let received = tokio::time::timeout(2 * PATIENCE, async {
-        let mut received = 0;
-        loop {
-            match receive(&mut reading, &mut unread).await {
-                Message::Facts { sent: _, facts } => received += facts.len(),
-                // This request was sent when the connection was opened, and both caches were empty.
-                Message::Compare { sync, .. } if received == 0 => answers.send(Message::Same { sync }).unwrap(),
-                Message::Compare { .. } => return received,
-                _ => {}
-            }
-        }
-    });
-    let received = received.await.expect("a comparison");
-    assert!((1..FACTS).contains(&received), "{received} of {FACTS}");
-    pinging.abort();
-    drop(reading);
-    honest.stop();
-    directory.stop().await;
-}
-
 #[tokio::test]
 async fn a_member_that_is_stopped_is_suspected_though_its_connections_stay_open() {
     let directory = directory().await;
@@ -166,5 +115,60 @@ async fn receive(stream: &mut ReadHalf<TlsStream<TcpStream>>, unread: &mut Vec<u
             return message;
         }
         assert!(stream.read_buf(unread).await.unwrap() > 0, "the connection was closed");
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_member_that_does_not_read_delays_no_client_and_gets_anti_entropy_later() {
+        let directory = directory().await;
+        let (files, socket) = (Arc::new(Scratch::new("members")), listener());
+        let cluster = Cluster::at(files.path(), CLUSTER, &[free_address(), socket.local_addr().unwrap()]);
+        let honest = start(&cluster.member(0), &directory, &files);
+        let shared = honest.server.shared.clone();
+        let path = write(&cluster.member(1), directory.addr().port(), "", &files);
+        let tls = config::load(&path).unwrap().material.cluster.unwrap();
+        let (stream, _) = socket.accept().await.unwrap();
+        let stream = TlsAcceptor::from(tls.server).accept(stream).await.unwrap();
+        let (mut reading, mut writing) = tokio::io::split(stream);
+        let mut unread = Vec::new();
+        assert!(matches!(receive(&mut reading, &mut unread).await, Message::Hello(_)));
+        send(&mut writing, &Message::Hello(hello(&shared))).await;
+        eventually("the honest one serves", || honest.is_open()).await;
+        let (answers, mut answered) = mpsc::unbounded_channel();
+        // Keep sending pings. Otherwise the honest member would close the connection for being silent.
+        let pinging = tokio::spawn(async move {
+            for number in 0.. {
+                send(&mut writing, &Message::Ping { now: Tick(1), number }).await;
+                if let Ok(answer) = tokio::time::timeout(Duration::from_millis(500), answered.recv()).await {
+                    send(&mut writing, &answer.unwrap()).await;
+                }
+            }
+        });
+        tokio::task::block_in_place(|| (0..FACTS).for_each(|number| record_failure(&shared, number)));
+        eventually("the queue overflows", || honest.metric("bindproxy_cluster_dropped_total") > 0.0).await;
+        assert_eq!(honest.bind(ALICE, "stale").await, 49, "clients notice nothing");
+        assert_eq!(honest.metric("bindproxy_cluster_links{direction=\"out\"}"), 1.0, "it is still a member");
+        // The mute member reads again. It gets the facts that fitted into the queue, and then a request to compare.
+        let received = tokio::time::timeout(2 * PATIENCE, async {
+            let mut received = 0;
+            loop {
+                match receive(&mut reading, &mut unread).await {
+                    Message::Facts { sent: _, facts } => received += facts.len(),
+                    // This request was sent when the connection was opened, and both caches were empty.
+                    Message::Compare { sync, .. } if received == 0 => answers.send(Message::Same { sync }).unwrap(),
+                    Message::Compare { .. } => return received,
+                    _ => {}
+                }
+            }
+        });
+        let received = received.await.expect("a comparison");
+        assert!((1..FACTS).contains(&received), "{received} of {FACTS}");
+        pinging.abort();
+        drop(reading);
+        honest.stop();
+        directory.stop().await;
     }
 }

@@ -58,37 +58,6 @@ fn at_a_full_disk_clients_are_served_and_every_event_is_counted() {
 }
 
 #[test]
-fn a_stalled_reader_costs_searches_first_and_bounded_memory() {
-    let Some(slapd) = Slapd::shared() else { return };
-    let (dn, log) = (slapd.add_user("access-stalled", "right"), Log::new());
-    let pipe = stalled_pipe(&log.file);
-    let proxy = logging_to(&caching(slapd), &log.file, "ECS", ALL).start();
-    let mut client = log_in(&proxy.endpoint(), &dn, "right");
-    let before = proxy.process().resident_bytes();
-    search(&mut client, 130);
-    let (full, dropped) = (proxy.process().resident_bytes(), events(&proxy, "dropped"));
-    assert!(dropped > 0 && full < before + 32 * MIB, "{dropped} are dropped; from {before} to {full} bytes");
-    search(&mut client, 70);
-    assert_eq!(events(&proxy, "dropped"), dropped + 7_000);
-    assert!(proxy.process().resident_bytes() < full + 4 * MIB);
-    client.ask(&request::delete(&Slapd::dn("nobody")));
-    assert_eq!(login(&proxy.endpoint(), &dn, "old"), 49);
-    wait::until_true("the warning", PATIENCE, || proxy.log().contains("the output is too slow"));
-    assert!(proxy.get("/api/v1/status").unwrap().1.contains("the output is too slow"));
-
-    let kept = 20_000 - (dropped + 7_000) + 3;
-    let action = |line: String| serde_json::from_str::<Value>(&line).unwrap()["event"]["action"].to_string();
-    let reader = std::thread::spawn(move || {
-        let actions = BufReader::new(pipe).lines().take(kept).map(|line| action(line.unwrap()));
-        actions.filter(|action| action != r#""search""#).collect::<Vec<_>>()
-    });
-    wait::until_true("all that was kept", PATIENCE, || events(&proxy, "written") == kept);
-    let mut others = reader.join().unwrap();
-    others.sort();
-    assert_eq!(others, [r#""bind""#, r#""bind-refused-by-directory""#, r#""delete""#]);
-}
-
-#[test]
 fn a_stalled_reader_holds_up_neither_a_reload_nor_the_end() {
     let Some(slapd) = Slapd::shared() else { return };
     let (dn, stalled, log) = (slapd.add_user("access-replaced", "right"), Log::new(), Log::new());
@@ -111,6 +80,40 @@ fn a_stalled_reader_holds_up_neither_a_reload_nor_the_end() {
 
 mod slow {
     use super::*;
+
+    #[test]
+    fn a_stalled_reader_costs_searches_first_and_bounded_memory() {
+        let Some(slapd) = Slapd::shared() else { return };
+        let (dn, log) = (slapd.add_user("access-stalled", "right"), Log::new());
+        let pipe = stalled_pipe(&log.file);
+        let proxy = logging_to(&caching(slapd), &log.file, "ECS", ALL).start();
+        let mut client = log_in(&proxy.endpoint(), &dn, "right");
+        let before = proxy.process().resident_bytes();
+        // A writer that got its turn only after the queue was full would make room in it again.
+        search(&mut client, 2);
+        wait::until_true("the writer's turn", PATIENCE, || rustix::io::ioctl_fionread(&pipe).unwrap() > 32 * 1024);
+        search(&mut client, 128);
+        let (full, dropped) = (proxy.process().resident_bytes(), events(&proxy, "dropped"));
+        assert!(dropped > 0 && full < before + 32 * MIB, "{dropped} are dropped; from {before} to {full} bytes");
+        search(&mut client, 70);
+        assert_eq!(events(&proxy, "dropped"), dropped + 7_000);
+        assert!(proxy.process().resident_bytes() < full + 4 * MIB);
+        client.ask(&request::delete(&Slapd::dn("nobody")));
+        assert_eq!(login(&proxy.endpoint(), &dn, "old"), 49);
+        wait::until_true("the warning", PATIENCE, || proxy.log().contains("the output is too slow"));
+        assert!(proxy.get("/api/v1/status").unwrap().1.contains("the output is too slow"));
+
+        let kept = 20_000 - (dropped + 7_000) + 3;
+        let action = |line: String| serde_json::from_str::<Value>(&line).unwrap()["event"]["action"].to_string();
+        let reader = std::thread::spawn(move || {
+            let actions = BufReader::new(pipe).lines().take(kept).map(|line| action(line.unwrap()));
+            actions.filter(|action| action != r#""search""#).collect::<Vec<_>>()
+        });
+        wait::until_true("all that was kept", PATIENCE, || events(&proxy, "written") == kept);
+        let mut others = reader.join().unwrap();
+        others.sort();
+        assert_eq!(others, [r#""bind""#, r#""bind-refused-by-directory""#, r#""delete""#]);
+    }
 
     /// Needs root.
     #[test]

@@ -60,23 +60,6 @@ fn unprotected_guesses(proxy: &Proxy) -> f64 {
 }
 
 #[test]
-fn her_password_does_not_overtake_the_guesses_before_it() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
-    let files = Scratch::new("moved-up");
-    let link = link_to(&site, 20);
-    let users = ["alice", "bob", "carol"];
-    let proxy = start(&moved_up(&site, &link.endpoint(), &users, &files).keep_read_limit());
-    for (user, place) in users.into_iter().zip([120, 180, 240]) {
-        let mut passwords = guesses(300);
-        passwords.insert(place, RIGHT.to_owned());
-        let before = unprotected_guesses(&proxy);
-        assert_all_are_refused(&proxy, &Slapd::dn(user), &passwords);
-        // On a busy machine the read may be late.
-        assert_eq!(site.slapd.locked(&Slapd::dn(user)), unprotected_guesses(&proxy) > before);
-    }
-}
-
-#[test]
 fn sixty_guesses_after_a_restart_lock_nobody_at_a_directory_that_is_far_away() {
     let Some(site) = Site::start(&Settings::default()) else { return };
     let files = Scratch::new("moved-up");
@@ -125,13 +108,30 @@ fn while_reads_hang_she_gets_past_a_few_guesses_and_a_burst_meets_the_lock() {
     assert_eq!((site.slapd.locked(&bob), unprotected_guesses(&proxy)), (true, 299.0 - 32.0));
 }
 
-/// A name without an account is read again after a minute.
 mod slow {
     use bindproxy_core::account::policy_discovery::POLICY_DISCOVERY_INTERVAL;
     use bindproxy_tests::guessing::with_soft_lockout;
 
     use super::*;
 
+    #[test]
+    fn her_password_does_not_overtake_the_guesses_before_it() {
+        let Some(site) = Site::start(&Settings::default()) else { return };
+        let files = Scratch::new("moved-up");
+        let link = link_to(&site, 20);
+        let users = ["alice", "bob", "carol"];
+        let proxy = start(&moved_up(&site, &link.endpoint(), &users, &files).keep_read_limit());
+        for (user, place) in users.into_iter().zip([120, 180, 240]) {
+            let mut passwords = guesses(300);
+            passwords.insert(place, RIGHT.to_owned());
+            let before = unprotected_guesses(&proxy);
+            assert_all_are_refused(&proxy, &Slapd::dn(user), &passwords);
+            // On a busy machine the read may be late.
+            assert_eq!(site.slapd.locked(&Slapd::dn(user)), unprotected_guesses(&proxy) > before);
+        }
+    }
+
+    /// A name without an account is read again after a minute.
     #[test]
     fn an_account_is_protected_after_the_access_rule_that_hid_it_is_mended() {
         // Without the right to disclose it, slapd denies that the entry exists.
