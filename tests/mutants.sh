@@ -13,4 +13,4 @@ missed=0
 "${mutants[@]}" ${ITERATE:+--iterate} -- -- decision:: store::record:: --skip exhaustive || missed=$?
 # 2 and 3 are mutants that were missed, and those that hang.
 case $missed in 0) exit ;; 2 | 3) ;; *) exit "$missed" ;; esac
-"${mutants[@]}" --iterate -- -- decision:: store::record:: || [ ! -s target/mutants.out/missed.txt ]
+"${mutants[@]}" --iterate -- -- decision:: store::record:: --include-ignored || [ ! -s target/mutants.out/missed.txt ]

@@ -25,6 +25,7 @@ fn check_with_stops(name: &str, world: impl Fn(World) -> Option<World>) {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn guessing_is_limited_from_the_address_of_the_owner() {
     check_with_stops("one address", |world| {
         let mut actions = vec![(from(1, OneByOne), 2), (OWNER_ELSEWHERE, 1), (Change(1), 1), (Flush, 1)];
@@ -34,6 +35,7 @@ fn guessing_is_limited_from_the_address_of_the_owner() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn guessing_is_limited_from_many_addresses() {
     check_with_stops("many addresses", |world| {
         let mut actions = vec![(from_anywhere(OneByOne), 2), (LongPause, 1), (NextDay, 1), (ResetCount, 1)];
@@ -43,6 +45,7 @@ fn guessing_is_limited_from_many_addresses() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn logins_do_not_renew_the_extra_guesses_and_one_address_stops_no_other() {
     let needed = check("logins between attacks", |world| {
         let actions = vec![(from(2, OneByOne), times(3, 5)), (OWNER, times(3, 4)), (Pause, times(0, 1))];
@@ -52,6 +55,7 @@ fn logins_do_not_renew_the_extra_guesses_and_one_address_stops_no_other() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn guessing_is_limited_in_bursts() {
     check_with_stops("bursts", |world| {
         let mut actions = vec![(from(1, AtOnce), 1), (from_anywhere(AtOnce), 1), (PHONE, 1), (Flush, times(0, 1))];
@@ -63,6 +67,7 @@ fn guessing_is_limited_in_bursts() {
 /// A reset of the counter and a failure elsewhere are in different worlds. If that failure follows the reset before the
 /// next read, a counter without dates looks as it did before, and the members go on counting.
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn the_owner_is_stopped_only_if_she_would_be_locked_out() {
     for elsewhere in [ResetCount, FailureElsewhere] {
         check_with_stops(&format!("no extra guesses, {elsewhere:?}"), |world| {
@@ -76,6 +81,7 @@ fn the_owner_is_stopped_only_if_she_would_be_locked_out() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_while_parallel_guesses_reach_the_limit() {
     check_with_stops("parallel guesses at the limit", |world| {
         let guesses = vec![Guess { source: 2 }; world.threshold as usize - 1];
@@ -91,11 +97,13 @@ fn with_sprayed_guesses(world: World) -> World {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn sprayed_guesses_are_limited() {
     check_with_stops("sprayed guesses", |world| Some(with_sprayed_guesses(world)));
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn sprayed_guesses_are_limited_without_the_soft_lockout() {
     check("sprayed guesses, no soft lockout", |world| {
         Some(World { has_soft_lockout: false, ..with_sprayed_guesses(world) })
@@ -103,6 +111,7 @@ fn sprayed_guesses_are_limited_without_the_soft_lockout() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn sprayed_guesses_are_not_checked_at_a_locked_account() {
     for has_soft_lockout in [true, false] {
         check("sprayed guesses at a locked account", |world| {

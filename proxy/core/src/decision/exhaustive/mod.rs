@@ -15,7 +15,7 @@
 //!   limit only if she would be locked out directly, and not for the guesses of one other address (`twin`). That is
 //!   the only exception to B and C.
 //!
-//! `make exhaustive` checks larger worlds.
+//! One small scenario is a quick test. `make test-slow` checks all, and `make exhaustive` checks them in larger worlds.
 
 mod allowance;
 mod directory;
@@ -96,6 +96,7 @@ fn device(password: u32, times: u32) -> Action {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_while_forgotten_devices_meet_a_change() {
     check("forgotten devices", |world| {
         let forgotten = |password| (Device { password, name: 1, source: password as u8, times: 1 }, 1);
@@ -106,6 +107,7 @@ fn promises_hold_while_forgotten_devices_meet_a_change() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_while_stale_devices_keep_trying() {
     check("stale devices", |world| {
         let mut actions = vec![(device(7, world.threshold), 2), (device(8, world.threshold), times(1, 2))];
@@ -115,6 +117,7 @@ fn promises_hold_while_stale_devices_keep_trying() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_while_somebody_guesses() {
     check("guesses", |world| {
         let mut actions = vec![(Guess { source: 1 }, times(2, 3)), (Guess { source: 2 }, times(1, 2))];
@@ -124,6 +127,7 @@ fn promises_hold_while_somebody_guesses() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_when_the_password_is_reset_to_one_that_was_tried() {
     check("resets", |world| {
         let actions =
@@ -133,6 +137,7 @@ fn promises_hold_when_the_password_is_reset_to_one_that_was_tried() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_beside_failures_and_logins_that_do_not_pass_the_proxy() {
     check("failures elsewhere", |world| {
         let mut actions = vec![(FailureElsewhere, world.threshold - 1), (Guess { source: 1 }, times(1, 2)), (PHONE, 1)];
@@ -142,6 +147,7 @@ fn promises_hold_beside_failures_and_logins_that_do_not_pass_the_proxy() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_when_all_members_restart_while_somebody_guesses() {
     check("restarts", |world| {
         let actions =
@@ -151,6 +157,7 @@ fn promises_hold_when_all_members_restart_while_somebody_guesses() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_when_the_same_password_is_set_again() {
     check("set again", |world| {
         let actions = vec![
@@ -166,6 +173,7 @@ fn promises_hold_when_the_same_password_is_set_again() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_at_three_members() {
     check("three members", |world| {
         let actions = vec![(Guess { source: 2 }, 1), (PHONE, times(1, 2)), (Change(1), 1)];
@@ -180,6 +188,7 @@ fn with_two_changes(world: World) -> World {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_when_two_changes_come_within_a_second() {
     check("two changes", |world| Some(with_two_changes(world)));
 }
@@ -193,11 +202,13 @@ fn at_389(world: World, distortion: Distortion) -> Option<World> {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_where_a_change_looks_like_any_write() {
     check("only modifyTimestamp", |world| at_389(world, Distortion::OnlyModifyTimestamp).map(with_two_changes));
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_where_a_change_is_dated_after_its_answer() {
     check("late dates", |world| {
         let guesses = (2..=times(3, 4)).map(|source| (Guess { source: source as u8 }, 1));
@@ -207,6 +218,7 @@ fn promises_hold_where_a_change_is_dated_after_its_answer() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_when_the_password_of_a_busy_account_is_changed() {
     check("rotation", |world| {
         Some(World { parallel: 6, actions: vec![(PHONE, times(6, 7)), (Change(1), 1)], ..world })
@@ -214,6 +226,7 @@ fn promises_hold_when_the_password_of_a_busy_account_is_changed() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_when_a_change_meets_logins_and_guesses_in_flight() {
     check("rotation with guesses", |world| {
         let actions = vec![(PHONE, times(1, 2)), (Guess { source: 2 }, 1), (Guess { source: 3 }, 1), (Change(1), 1)];
@@ -222,6 +235,7 @@ fn promises_hold_when_a_change_meets_logins_and_guesses_in_flight() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_for_parallel_binds_at_two_members() {
     check("two members", |world| {
         let actions = vec![(Guess { source: 2 }, times(1, 2)), (PHONE, times(0, 1)), (device(0, 1), 1), (Change(1), 1)];
@@ -230,6 +244,7 @@ fn promises_hold_for_parallel_binds_at_two_members() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn promises_hold_for_parallel_binds_of_an_account_without_a_record() {
     check("first binds", |world| {
         let guesses = (2..=times(3, 4)).map(|source| (Guess { source: source as u8 }, 1));
@@ -263,6 +278,7 @@ fn promises_hold_where_the_counter_is_too_low() {
 }
 
 #[test]
+#[ignore = "takes seconds: make test-slow"]
 fn reading_accounts_without_the_soft_lockout_makes_nothing_worse() {
     check("no soft lockout", |world| {
         let mut actions =
