@@ -36,6 +36,7 @@ pub mod packages;
 pub mod pod_targets;
 pub mod pool;
 pub mod process;
+pub mod programs;
 pub mod prometheus;
 pub mod proxy;
 pub mod reading;

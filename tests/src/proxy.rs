@@ -12,11 +12,9 @@ use crate::certificates::{Authority, Identity};
 use crate::cluster::MemberConfig;
 use crate::ldap::{Address, Endpoint, Security};
 use crate::process::Process;
+pub use crate::programs::proxy as binary;
 use crate::scratch::Scratch;
 use crate::{ports, scrape, wait};
-
-/// Names the binary to test. By default, that is the one that was built together with the test.
-const BINARY_VARIABLE: &str = "BINDPROXY_BIN";
 
 /// If this is `1`, no proxy is started, and clients connect to its first upstream instead. What a suite expects of the
 /// directory must then still hold, and what it expects of the proxy must fail.
@@ -429,21 +427,4 @@ pub fn with_file(command: &Command, file: &Path, replaced: &str) -> Command {
     wrapped.args(["--mount", "sh", "-c", &format!(r#"mount --bind "$0" {replaced} && exec "$@""#)]).arg(file);
     wrapped.arg(command.get_program()).args(command.get_args());
     wrapped
-}
-
-/// Returns the path of the binary under test. Panics if it has not been built.
-pub fn binary() -> PathBuf {
-    if let Some(path) = std::env::var_os(BINARY_VARIABLE) {
-        return path.into();
-    }
-    let executable = std::env::current_exe().expect("the path of this test");
-    // target/debug/deps/suite-0123456789abcdef
-    let directory = executable.parent().and_then(Path::parent).expect("a test lies in target/PROFILE/deps");
-    let path = directory.join("bindproxy");
-    assert!(
-        path.exists(),
-        "{} is not there: run `cargo build -p bindproxy` first, or set {BINARY_VARIABLE}",
-        path.display()
-    );
-    path
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use super::cluster;
-use crate::proxy::binary;
+use crate::programs;
 
 #[derive(Clone, Debug)]
 pub struct Answer {
@@ -31,8 +31,7 @@ pub fn kubectl_with_input(arguments: &[&str], input: &str) -> Answer {
 
 /// Runs `kubectl bindproxy` with these arguments, for the user of this kubeconfig.
 pub fn plugin(kubeconfig: &Path, arguments: &[&str]) -> Answer {
-    let folder = binary().parent().expect("a folder").to_owned();
-    assert!(folder.join("kubectl-bindproxy").exists(), "run `cargo build -p kubectl-bindproxy` first");
+    let folder = programs::plugin().parent().expect("a folder").to_owned();
     let path = std::env::join_paths([folder, "/usr/bin".into(), "/bin".into()]).expect("a path");
     run(command().env("KUBECONFIG", kubeconfig).env("PATH", path).arg("bindproxy").args(arguments), "")
 }

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use bindproxy_tests::proxy::binary;
+use bindproxy_tests::programs;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::{ports, process};
 
@@ -30,7 +30,7 @@ users: [{{name: test, user: {{}}}}]",
         ("broken:good", &[], "correct the kubeconfig"),
         ("good", &["--kubeconfig", "missing"], "correct the kubeconfig"),
     ] {
-        let mut plugin = Command::new(binary().with_file_name("kubectl-bindproxy"));
+        let mut plugin = Command::new(programs::plugin());
         plugin.env_clear().env("KUBECONFIG", list).current_dir(files.path()).arg("status").args(options);
         let (_, output) = process::outcome(&mut plugin);
         assert!(output.contains(words), "{list} {options:?}: {output}");

@@ -10,7 +10,7 @@ use bindproxy_tests::kubernetes::cluster::{kubeconfig, program, repository};
 use bindproxy_tests::kubernetes::registry::Registry;
 use bindproxy_tests::kubernetes::released;
 use bindproxy_tests::process::{self, Process};
-use bindproxy_tests::proxy::binary;
+use bindproxy_tests::programs;
 use bindproxy_tests::releases::Release;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::Stopwatch;
@@ -32,7 +32,7 @@ impl Desk {
         for (name, tool) in [
             ("kubectl", program("KUBECTL", "kubectl")),
             ("helm", program("HELM", "helm")),
-            ("kubectl-bindproxy", binary().with_file_name("kubectl-bindproxy")),
+            ("kubectl-bindproxy", programs::plugin()),
         ] {
             symlink(tool, home.join("bin").join(name)).expect("link a tool");
         }

@@ -1,0 +1,77 @@
+//! The project's programs, as the sources are now.
+//!
+//! They belong to other packages, so `cargo test --test openldap` does not build them, and would test those from before
+//! the last edit.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::LazyLock;
+
+use crate::{process, reaper};
+
+/// Names another proxy to test.
+const PROXY_VARIABLE: &str = "BINDPROXY_BIN";
+
+/// Returns the path of the proxy under test.
+pub fn proxy() -> PathBuf {
+    static BUILT: LazyLock<PathBuf> = LazyLock::new(|| current("bindproxy"));
+    match std::env::var_os(PROXY_VARIABLE) {
+        Some(path) => path.into(),
+        None => BUILT.clone(),
+    }
+}
+
+/// Returns the path of the plugin for kubectl.
+pub fn plugin() -> PathBuf {
+    static BUILT: LazyLock<PathBuf> = LazyLock::new(|| current("kubectl-bindproxy"));
+    BUILT.clone()
+}
+
+fn current(name: &str) -> PathBuf {
+    // target/debug/deps/suite-0123456789abcdef
+    let test = std::env::current_exe().expect("the path of this test");
+    let folder = test.parent().and_then(Path::parent).expect("a test lies in target/PROFILE/deps");
+    let program = folder.join(name);
+    let Some(cargo) = std::env::var_os("CARGO") else {
+        // The test was started by hand, perhaps on a machine without Rust.
+        assert!(program.exists(), "{} is not there: run this test with `cargo test`", program.display());
+        return program;
+    };
+    process::run(&mut build_command(Path::new(&cargo), name, folder));
+
+    // Another build can replace the program while this suite runs. A hard link keeps the one with which it began.
+    let kept = folder.join("under-test").join(std::process::id().to_string());
+    std::fs::create_dir_all(&kept).expect("make the folder for the programs under test");
+    reaper::remove_directory(&kept);
+    let link = kept.join(name);
+    // An earlier process may have had the same ID.
+    let _ = std::fs::remove_file(&link);
+    std::fs::hard_link(&program, &link).unwrap_or_else(|error| panic!("link {}: {error}", program.display()));
+    link
+}
+
+/// Returns the command that builds a program into `folder`, the way in which this test was built.
+fn build_command(cargo: &Path, name: &str, folder: &Path) -> Command {
+    let mut command = Command::new(cargo);
+    command.current_dir(env!("CARGO_MANIFEST_DIR"));
+    // With a test among the targets, the libraries have the features of the tests, and are not built again.
+    command.args(["build", "--workspace", "--test=directory", "--bin", name]);
+
+    let profile = folder.file_name().expect("the folder of a profile");
+    if profile != "debug" {
+        command.arg("--profile").arg(profile);
+    }
+    let mut target_folder = folder.parent().expect("the target folder");
+    if target_folder.ends_with(env!("TARGET_TRIPLE")) {
+        command.args(["--target", env!("TARGET_TRIPLE")]);
+        target_folder = target_folder.parent().expect("the target folder");
+    }
+    command.arg("--target-dir").arg(target_folder);
+
+    // `.ci/test` gives this variable to the test alone. Some libraries would be built again for it.
+    match option_env!("RUSTC_BOOTSTRAP") {
+        Some(value) => command.env("RUSTC_BOOTSTRAP", value),
+        None => command.env_remove("RUSTC_BOOTSTRAP"),
+    };
+    command
+}
