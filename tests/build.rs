@@ -5,7 +5,9 @@ use std::env;
 use std::process::Command;
 
 fn main() {
-    println!(r#"cargo::rustc-check-cfg=cfg(lacks, values("history", "cluster", "own_cluster", "injection", "second_node"))"#);
+    println!(
+        r#"cargo::rustc-check-cfg=cfg(lacks, values("history", "cluster", "own_cluster", "injection", "second_node"))"#
+    );
     println!("cargo::rustc-check-cfg=cfg(e2e_full)");
     println!("cargo::rustc-env=TARGET_TRIPLE={}", env::var("TARGET").unwrap_or_default());
 

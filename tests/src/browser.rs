@@ -25,11 +25,9 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// Starts a browser; `None` when it is not installed and that is allowed.
-    pub fn start() -> Option<Self> {
-        if !packages::installed(&PROGRAMS) {
-            return None;
-        }
+    /// Starts a browser.
+    pub fn start() -> Self {
+        packages::require(&PROGRAMS);
         let scratch = Scratch::new("browser");
         let driver = ports::free_address();
         let mut process = Process::start(
@@ -48,7 +46,7 @@ impl Browser {
         }}});
         let answer = send(driver, "POST", "/session", &capabilities);
         let session = format!("/session/{}", answer["sessionId"].as_str().expect("a session"));
-        Some(Self { driver, session, _process: process, _scratch: scratch })
+        Self { driver, session, _process: process, _scratch: scratch }
     }
 
     pub fn open(&self, url: &str) {

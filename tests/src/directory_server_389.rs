@@ -79,26 +79,23 @@ pub struct DirectoryServer389 {
 }
 
 impl DirectoryServer389 {
-    /// The instance that the tests of one binary share; `None` when it is not installed and that is
-    /// allowed. Starting it takes 10 to 25 seconds.
-    pub fn shared() -> Option<&'static Self> {
-        static SHARED: OnceLock<Option<DirectoryServer389>> = OnceLock::new();
-        SHARED.get_or_init(Self::start).as_ref()
+    /// The instance that the tests of one binary share. Starting it takes 10 to 25 seconds.
+    pub fn shared() -> &'static Self {
+        static SHARED: OnceLock<DirectoryServer389> = OnceLock::new();
+        SHARED.get_or_init(Self::start)
     }
 
-    pub fn start() -> Option<Self> {
+    pub fn start() -> Self {
         Self::create(true)
     }
 
     /// Saves the seconds that `dscreate` takes for two RSA keys.
-    pub fn start_without_tls() -> Option<Self> {
+    pub fn start_without_tls() -> Self {
         Self::create(false)
     }
 
-    fn create(has_tls: bool) -> Option<Self> {
-        if !packages::installed(&PROGRAMS) {
-            return None;
-        }
+    fn create(has_tls: bool) -> Self {
+        packages::require(&PROGRAMS);
         let watch = Stopwatch::start();
         let scratch = Scratch::new("389");
         // The server runs as `dirsrv`, which must be able to reach and to write the directory.
@@ -131,7 +128,7 @@ impl DirectoryServer389 {
         let answer = server.admin().ask(&add);
         assert_eq!(answer.code(), 0, "add {PEOPLE}: {answer:?}");
         watch.report("389 DS created and started");
-        Some(server)
+        server
     }
 
     /// Turns the access log off, so that [`DirectoryServer389::binds`] counts nothing any more.

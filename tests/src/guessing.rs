@@ -85,12 +85,12 @@ pub struct Site {
 }
 
 impl Site {
-    pub fn start(settings: &Settings) -> Option<Self> {
-        let site = Self { slapd: Slapd::start(settings)? };
+    pub fn start(settings: &Settings) -> Self {
+        let site = Self { slapd: Slapd::start(settings) };
         site.set_policy(&[("pwdMaxFailure", "5"), ("pwdLockoutDuration", "1800"), ("pwdMustChange", "FALSE")]);
         // A proxy believes that it can read accounts only once one of them shows a change of its password.
         site.add_account("changed");
-        Some(site)
+        site
     }
 
     /// Replaces attributes of the default policy.

@@ -52,5 +52,6 @@ pub mod test_directory;
 pub mod two_directories;
 
 pub use bindproxy_testkit::{
-    ber, certificates, cluster, environment, forwarder, ldap, open_files, ports, probes, reaper, request, saved, scrape, scratch, socket, wait,
+    ber, certificates, cluster, environment, forwarder, ldap, open_files, ports, probes, reaper, request, saved,
+    scrape, scratch, socket, wait,
 };

@@ -25,7 +25,9 @@ pub const SELF_SIGNED: &str =
     "openssl req -x509 -newkey rsa:2048 -nodes -days 30 -subj /CN=ldap.corp.example -keyout server.key -out server.crt";
 /// Returns the script for a certificate that has signed itself, and is of version 1.
 pub fn version_1() -> String {
-    format!("{REQUEST_VERSION_1} -newkey rsa:2048 -nodes -days 30 -subj /CN=ldap.corp.example -keyout server.key -out server.crt")
+    format!(
+        "{REQUEST_VERSION_1} -newkey rsa:2048 -nodes -days 30 -subj /CN=ldap.corp.example -keyout server.key -out server.crt"
+    )
 }
 
 /// The beginning of a command that makes a certificate without extensions, and so of version 1. From 3.2 on, OpenSSL does

@@ -33,8 +33,8 @@ pub struct Sample {
 
 impl Prometheus {
     /// Starts one that scrapes nothing yet and evaluates `rules` (texts of rule files) every
-    /// second. `None` when it is not installed and may be left out.
-    pub fn start(rules: &[String]) -> Option<Self> {
+    /// second.
+    pub fn start(rules: &[String]) -> Self {
         let scratch = Scratch::new("prometheus");
         for (index, rules) in rules.iter().enumerate() {
             scratch.write(&format!("rules-{index}.yaml"), rules);
@@ -44,10 +44,8 @@ impl Prometheus {
     }
 
     /// Starts one with this configuration. `scratch` has the files that it names.
-    pub fn configured(configuration: &str, scratch: Scratch) -> Option<Self> {
-        if !packages::installed(&[PROGRAM]) {
-            return None;
-        }
+    pub fn configured(configuration: &str, scratch: Scratch) -> Self {
+        packages::require(&[PROGRAM]);
         scratch.write("prometheus.yaml", configuration);
         let address = ports::free_address();
         let mut process = Process::start(
@@ -61,7 +59,7 @@ impl Prometheus {
         process.wait_until("ready", Duration::from_secs(30), || {
             scrape::get(address, "/-/ready").is_some_and(|(status, _)| status == 200)
         });
-        Some(Self { _process: process, address, scratch })
+        Self { _process: process, address, scratch }
     }
 
     pub fn address(&self) -> SocketAddr {

@@ -8,7 +8,7 @@ use std::process::Command;
 
 const LIST: &str = include_str!("../releases");
 
-/// A released commit that the history of git has.
+/// A released commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Release {
     commit: &'static str,
@@ -16,27 +16,19 @@ pub struct Release {
 
 /// Returns all releases, oldest first.
 ///
-/// Without their history, as in a source archive, it says that the test is skipped and returns none. It panics instead if
-/// `CI` is set.
+/// A test that calls this needs `#[cfg_attr(lacks = "history", ignore = "needs the history of git")]`, for a source
+/// archive or a shallow clone.
 pub fn all() -> Vec<Release> {
     let lines = LIST.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let listed: Vec<Release> = lines.map(|commit| Release { commit }).collect();
-    let Some(missing) = listed.iter().find(|release| !release.is_in_history()) else { return listed };
-    let why =
-        format!("the history of git does not have the release {missing}: use a full clone (git fetch --unshallow)");
-    assert!(std::env::var_os("CI").is_none_or(|value| value.is_empty()), "{why}");
-    // The test runner hides what `eprintln!` writes in a test that passes.
-    let notice = format!("{}: skipped, because {why}\n", std::thread::current().name().unwrap_or("a test"));
-    std::io::Write::write_all(&mut std::io::stderr(), notice.as_bytes()).expect("write to standard error");
-    Vec::new()
+    lines.map(|commit| Release { commit }).collect()
 }
 
-/// Returns the newest release, or `None` if the test is skipped (see [`all`]).
-pub fn previous() -> Option<Release> {
-    all().pop()
+/// Returns the newest release.
+pub fn previous() -> Release {
+    all().pop().expect("tests/releases lists a release")
 }
 
-/// Returns the release whose commit begins with `commit` and all later ones, or none if the test is skipped (see [`all`]).
+/// Returns the release whose commit begins with `commit` and all later ones.
 pub fn since(commit: &str) -> Vec<Release> {
     assert!(LIST.lines().any(|line| line.starts_with(commit)), "{commit} is not in tests/releases");
     all().into_iter().skip_while(|release| !release.commit.starts_with(commit)).collect()
@@ -75,11 +67,6 @@ impl Release {
     fn built(self, options: &[&str]) -> PathBuf {
         let path = output(Command::new(repository().join("tests/build-release.sh")).args(options).arg(self.commit));
         PathBuf::from(String::from_utf8_lossy(&path).trim_end())
-    }
-
-    fn is_in_history(self) -> bool {
-        let asked = git().args(["cat-file", "-e", &format!("{}^{{commit}}", self.commit)]).output();
-        asked.is_ok_and(|answer| answer.status.success())
     }
 }
 

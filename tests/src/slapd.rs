@@ -120,18 +120,15 @@ pub struct Slapd {
 }
 
 impl Slapd {
-    /// The instance that the tests of one binary share; `None` when it is not installed and that is
-    /// allowed. Each test uses users of its own.
-    pub fn shared() -> Option<&'static Self> {
-        static SHARED: OnceLock<Option<Slapd>> = OnceLock::new();
-        SHARED.get_or_init(|| Self::start(&Settings::default())).as_ref()
+    /// The instance that the tests of one binary share. Each test uses users of its own.
+    pub fn shared() -> &'static Self {
+        static SHARED: OnceLock<Slapd> = OnceLock::new();
+        SHARED.get_or_init(|| Self::start(&Settings::default()))
     }
 
     /// Starts an instance with an empty `ou=people`.
-    pub fn start(settings: &Settings) -> Option<Self> {
-        if !packages::installed(&PROGRAMS) {
-            return None;
-        }
+    pub fn start(settings: &Settings) -> Self {
+        packages::require(&PROGRAMS);
         let watch = Stopwatch::start();
         let scratch = Scratch::new("slapd");
         let authority = Authority::new(&scratch.join("tls"));
@@ -164,7 +161,7 @@ impl Slapd {
         let evidence = settings.evidence;
         let process = launch(&scratch, [address, secure_address], everywhere, clock_lead, evidence);
         watch.report("slapd started");
-        Some(Self { process, scratch, address, secure_address, everywhere, clock_lead, evidence, authority })
+        Self { process, scratch, address, secure_address, everywhere, clock_lead, evidence, authority }
     }
 
     /// Adds the entries with which an instance that is not empty starts.

@@ -24,17 +24,17 @@ pub struct Site {
 
 impl Site {
     /// Starts a slapd that locks at the fifth failure.
-    pub fn start(settings: Settings) -> Option<Self> {
+    pub fn start(settings: Settings) -> Self {
         let entry = |number| {
             let (uid, password) = own(number);
             let dn = Slapd::dn(&uid);
             format!("dn: {dn}\nobjectClass: inetOrgPerson\nuid: {uid}\ncn: x\nsn: x\nuserPassword: {password}\n\n")
         };
-        let slapd = Slapd::start(&Settings { entries: (0..ACCOUNTS).map(entry).collect(), ..settings })?;
+        let slapd = Slapd::start(&Settings { entries: (0..ACCOUNTS).map(entry).collect(), ..settings });
         slapd.modify(&format!("cn=default,ou=policies,{SUFFIX}"), &[(Change::Replace, "pwdMaxFailure", &[b"5"])]);
         // A proxy believes that it can read accounts only once one of them shows a change of its password.
         slapd.add_user("changed", "right");
-        Some(Self { slapd })
+        Self { slapd }
     }
 
     /// Lets two thirds of the owners log in. `send` makes logins in their order, and tells which succeeded.

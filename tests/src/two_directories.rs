@@ -6,9 +6,8 @@ use crate::slapd::{Settings, Slapd};
 pub struct TwoDirectories(pub [Slapd; 2]);
 
 impl TwoDirectories {
-    /// Returns `None` if slapd is not installed and that is allowed.
-    pub fn start(settings: &Settings) -> Option<Self> {
-        Some(Self([Slapd::start(settings)?, Slapd::start(settings)?]))
+    pub fn start(settings: &Settings) -> Self {
+        Self([Slapd::start(settings), Slapd::start(settings)])
     }
 
     /// Adds users with the password `right` to both, and returns their DNs.

@@ -43,17 +43,17 @@ pub struct FreeIpa {
 }
 
 impl FreeIpa {
-    /// The instance that the tests of one binary share; `None` when 389 DS is not installed and that is allowed.
-    pub fn shared() -> Option<&'static Self> {
-        static SHARED: OnceLock<Option<FreeIpa>> = OnceLock::new();
-        SHARED.get_or_init(Self::start).as_ref()
+    /// The instance that the tests of one binary share.
+    pub fn shared() -> &'static Self {
+        static SHARED: OnceLock<FreeIpa> = OnceLock::new();
+        SHARED.get_or_init(Self::start)
     }
 
-    pub fn start() -> Option<Self> {
-        let server = DirectoryServer389::start_without_tls()?;
+    pub fn start() -> Self {
+        let server = DirectoryServer389::start_without_tls();
         server.turn_access_log_off();
         install(&server);
-        Some(Self { front: Front::before(server.endpoint(), Plugins::start(server.admin())), server })
+        Self { front: Front::before(server.endpoint(), Plugins::start(server.admin())), server }
     }
 
     pub fn endpoint(&self) -> Endpoint {

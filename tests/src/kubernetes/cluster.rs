@@ -144,17 +144,13 @@ impl Cluster {
     }
 
     /// The state folder of a cluster that was started on this machine. Only there can components be stopped, and only
-    /// its nodes have the test images. For any other cluster, prints that the test is skipped and returns `None`.
-    pub fn own_or_skip(&self, test: &str) -> Option<&Path> {
-        if self.own.is_none() {
-            println!("{test} is left out: it needs the nodes or the components of a cluster that was started here");
-        }
-        self.own.as_deref()
+    /// its nodes have the test images. Panics for any other cluster.
+    pub fn own(&self) -> &Path {
+        self.own.as_deref().expect("a cluster that was started here; `make e2e` leaves this test out on others")
     }
 
-    /// The folder of a cluster that was started on this machine.
-    pub(super) fn own(&self) -> Option<&Path> {
-        self.own.as_deref()
+    pub fn is_own(&self) -> bool {
+        self.own.is_some()
     }
 
     /// The address of this machine as pods see it: `BINDPROXY_E2E_ADDRESS`, or else the source address of the route to
@@ -188,7 +184,7 @@ impl Cluster {
 
     /// Runs `ctr images` with these arguments on every node of a cluster of ours.
     pub fn images(&self, arguments: &[&str]) {
-        let own = self.own().expect("a cluster of ours: ask Cluster::own_or_skip first");
+        let own = self.own();
         for entry in std::fs::read_dir(own).expect("read the folder of the cluster") {
             let socket = entry.expect("an entry of it").path().join("containerd.sock");
             if socket.exists() {

@@ -79,7 +79,7 @@ impl Drop for Route {
 }
 
 fn route(what: &str, address: Ipv4Addr, way: &[&str]) {
-    assert!(cluster().own().is_some(), "a cluster of ours: ask Cluster::own_or_skip first");
+    assert!(cluster().is_own(), "this needs a cluster that was started here");
     process::run(Command::new("ip").args(["-4", "route", what, &format!("{address}/32")]).args(way));
 }
 
@@ -107,7 +107,7 @@ impl Drop for Name {
 }
 
 fn rewrite(change: impl FnOnce(&mut Vec<String>)) {
-    let file: PathBuf = cluster().own().expect("a cluster of ours: ask Cluster::own_or_skip first").join("hosts");
+    let file: PathBuf = cluster().own().join("hosts");
     let _one_at_a_time = HOSTS.lock();
     let mut lines: Vec<String> = fs::read_to_string(&file).unwrap_or_default().lines().map(str::to_owned).collect();
     change(&mut lines);

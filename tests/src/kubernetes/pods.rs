@@ -164,7 +164,7 @@ impl Pod {
 
     /// The ID of its first process on this machine; only on a cluster that was started here.
     pub fn process(&self) -> Pid {
-        let own = cluster().own().expect("a cluster of ours: ask Cluster::own_or_skip first");
+        let own = cluster().own();
         let container = self.container().and_then(|container| container.container_id.clone()).unwrap_or_default();
         let container = container.strip_prefix("containerd://").unwrap_or_else(|| panic!("{self} runs nothing"));
         let socket = own.join(self.node()).join("containerd.sock");

@@ -31,7 +31,7 @@ impl Upstream {
         let mut names = settings.names.clone();
         names.push(host.to_string());
         let settings = Settings { listens_everywhere: true, names, ..settings };
-        let slapd = Slapd::start(&settings).expect("slapd is installed");
+        let slapd = Slapd::start(&settings);
         Self { slapd, host }
     }
 

@@ -52,7 +52,7 @@ pub struct Network {
 impl Network {
     /// Creates the namespaces. Panics with the reason if this machine does not allow it.
     pub fn new(members: usize) -> Self {
-        assert!(packages::installed(&PROGRAMS), "the suite of the cluster has nothing to run without {PROGRAMS:?}");
+        packages::require(&PROGRAMS);
         static SWEPT: Once = Once::new();
         SWEPT.call_once(sweep);
         static NEXT: AtomicU32 = AtomicU32::new(0);

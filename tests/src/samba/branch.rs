@@ -24,11 +24,9 @@ pub struct Branch {
 
 impl Branch {
     /// `fill` writes to the hub what both shall have. The passwords of the `cached` accounts are copied too.
-    pub fn start(cached: &[&str], fill: impl FnOnce(&Samba)) -> Option<Self> {
-        if !packages::installed(&["/usr/sbin/smbd", "/usr/sbin/winbindd"]) {
-            return None;
-        }
-        let hub = Samba::start_with("0", 0, Role::InBranch)?;
+    pub fn start(cached: &[&str], fill: impl FnOnce(&Samba)) -> Self {
+        packages::require(&["/usr/sbin/smbd", "/usr/sbin/winbindd"]);
+        let hub = Samba::start_with("0", 0, Role::InBranch);
         fill(&hub);
         for account in cached {
             hub.modify(&Samba::dn(MAY_BE_CACHED), &[(Change::Add, "member", &[Samba::dn(account).as_bytes()])]);
@@ -60,7 +58,7 @@ impl Branch {
         );
         let process = launch(&scratch, address, "0", Role::InBranch);
         watch.report("a read-only Samba joined and started");
-        Some(Self { hub, _process: process, _scratch: scratch, address: (address, LDAP_PORT).into() })
+        Self { hub, _process: process, _scratch: scratch, address: (address, LDAP_PORT).into() }
     }
 
     pub fn read_only(&self) -> Endpoint {

@@ -51,27 +51,24 @@ enum Role {
 }
 
 impl Samba {
-    /// The instance that the tests of one binary share; `None` when it is not installed and that is
-    /// allowed. Starting it takes 10 to 40 seconds and root's rights.
-    pub fn shared() -> Option<&'static Self> {
-        static SHARED: OnceLock<Option<Samba>> = OnceLock::new();
-        SHARED.get_or_init(Self::start).as_ref()
+    /// The instance that the tests of one binary share. Starting it takes 10 to 40 seconds and root's rights.
+    pub fn shared() -> &'static Self {
+        static SHARED: OnceLock<Samba> = OnceLock::new();
+        SHARED.get_or_init(Self::start)
     }
 
-    pub fn start() -> Option<Self> {
+    pub fn start() -> Self {
         Self::start_with(LOG_LEVELS, 0, Role::Alone)
     }
 
     /// Starts one that is quicker, because it does not log what [`Samba::binds`] needs. It takes the password before
     /// the present one for so many minutes; the default of Samba and Windows is 60.
-    pub fn start_quiet(former_password_minutes: u32) -> Option<Self> {
+    pub fn start_quiet(former_password_minutes: u32) -> Self {
         Self::start_with("0", former_password_minutes, Role::Alone)
     }
 
-    fn start_with(log_levels: &'static str, former_password_minutes: u32, role: Role) -> Option<Self> {
-        if !packages::installed(&PROGRAMS) {
-            return None;
-        }
+    fn start_with(log_levels: &'static str, former_password_minutes: u32, role: Role) -> Self {
+        packages::require(&PROGRAMS);
         let watch = Stopwatch::start();
         let scratch = Scratch::new("samba");
         let authority = Authority::new(&scratch.join("tls"));
@@ -85,7 +82,7 @@ impl Samba {
         }
         let process = launch(&scratch, address, log_levels, role);
         watch.report("Samba provisioned and started");
-        Some(Self { process, scratch, address, ca_file: authority.ca_file, log_levels, role })
+        Self { process, scratch, address, ca_file: authority.ca_file, log_levels, role }
     }
 
     /// Ends it at once.

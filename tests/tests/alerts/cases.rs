@@ -38,9 +38,7 @@ fn expectations() -> Vec<(String, Vec<Value>)> {
 
 #[test]
 fn alerts_fire_and_stay_silent_as_the_cases_say() {
-    if !promtool::installed() {
-        return;
-    }
+    promtool::require();
     let scratch = Scratch::new("alerts");
     rules::write_bare(&scratch);
     let mut names = Vec::new();

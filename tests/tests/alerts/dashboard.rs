@@ -22,9 +22,7 @@ const VARIABLES: [&str; 4] = ["datasource", "namespace", "bindproxy", "pod"];
 
 #[test]
 fn every_query_is_valid() {
-    if !promtool::installed() {
-        return;
-    }
+    promtool::require();
     let rules: Vec<Value> = Dashboard::read()
         .queries(&[])
         .into_iter()
@@ -148,9 +146,7 @@ fn thresholds_colour_neither_named_states_nor_missing_figures() {
 /// Each of `series` is a metric with its labels and its values, one a minute. `shown` is the result of the panel's first
 /// query: labels and value.
 fn assert_shows(panel: &str, series: &[(impl AsRef<str>, &str)], shown: &[(&str, f64)]) {
-    if !promtool::installed() {
-        return;
-    }
+    promtool::require();
     let query = Dashboard::read().queries(&[]).into_iter().find(|query| query.panel == panel).expect("the panel");
     let samples = shown.iter().map(|(labels, value)| json!({"labels": labels, "value": value}));
     let series = series.iter().map(|(series, values)| json!({"series": series.as_ref(), "values": values}));

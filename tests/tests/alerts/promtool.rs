@@ -7,9 +7,8 @@ use bindproxy_tests::{packages, process};
 
 const PROMTOOL: &str = "/usr/bin/promtool";
 
-/// Whether it is there; panics with how to install it when it is not and may not be left out.
-pub(crate) fn installed() -> bool {
-    packages::installed(&[PROMTOOL])
+pub(crate) fn require() {
+    packages::require(&[PROMTOOL]);
 }
 
 /// Checks a file of rules, in `directory`: names, PromQL, templates of annotations.

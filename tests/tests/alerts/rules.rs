@@ -88,9 +88,7 @@ pub(crate) fn write_filled(scratch: &Scratch, selector: &str) {
 
 #[test]
 fn they_are_valid_however_the_placeholders_are_filled_in() {
-    if !promtool::installed() {
-        return;
-    }
+    promtool::require();
     for selector in ["", r#"namespace="mail",bindproxy="corp""#, r#"namespace="bindproxy-system""#] {
         let scratch = Scratch::new("alerts");
         write_filled(&scratch, selector);

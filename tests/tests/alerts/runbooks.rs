@@ -122,9 +122,7 @@ fn queries() -> Vec<(String, String)> {
 
 #[test]
 fn prometheus_parses_every_query() {
-    if !promtool::installed() {
-        return;
-    }
+    promtool::require();
     let rules: Vec<Value> = queries().into_iter().map(|(name, query)| json!({"alert": name, "expr": query})).collect();
     let scratch = Scratch::new("runbooks");
     scratch.write("queries.yaml", json!({"groups": [{"name": "runbooks", "rules": rules}]}).to_string());

@@ -46,7 +46,7 @@ fn pods(proxy: &Proxy) -> Value {
 #[test]
 fn the_proxy_gets_its_labels_its_alerts_fire_and_every_query_of_the_dashboard_can_be_evaluated() {
     let hasty: Vec<String> = rules::filled("").iter().map(|rules| hasty(rules)).collect();
-    let Some(prometheus) = Prometheus::start(&hasty) else { return };
+    let prometheus = Prometheus::start(&hasty);
     let proxy = proxy();
     let _client = proxy.endpoint().connect();
     wait::until_true("the directories are down", SOON, || proxy.metric("bindproxy_upstream_up", &[]) == 0.0);
@@ -86,9 +86,7 @@ fn the_proxy_gets_its_labels_its_alerts_fire_and_every_query_of_the_dashboard_ca
 
 #[test]
 fn the_configuration_is_one_that_prometheus_takes_with_all_alerts() {
-    if !promtool::installed() {
-        return;
-    }
+    promtool::require();
     let scratch = bindproxy_tests::scratch::Scratch::new("alerts");
     rules::write_filled(&scratch, "");
     scratch.write("targets.json", "[]");

@@ -39,7 +39,7 @@ scrape_configs:
 - job_name: bindproxy
   static_configs: [{{targets: ['{safe_at}', '{at_risk_at}', '{in_shadow_at}', '{without_policy_at}', '{down}']}}]"
     );
-    let Some(prometheus) = Prometheus::configured(&configuration, scratch) else { return };
+    let prometheus = Prometheus::configured(&configuration, scratch);
     let instances = |query: &str| -> BTreeSet<String> {
         prometheus.query(query).into_iter().map(|sample| sample.labels["instance"].clone()).collect()
     };
@@ -54,7 +54,7 @@ scrape_configs:
 
 #[test]
 fn a_state_file_that_cannot_be_written_is_reported_until_it_can() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let files = Scratch::new("state");
     let (key, state) = (files.write("key", new_hash_key()), files.join("failures"));
     let cache = format!("keyFile: {}, stateFile: {}", key.display(), state.display());
@@ -68,7 +68,7 @@ rule_files: [alerts.yaml]
 scrape_configs: [{{job_name: bindproxy, static_configs: [{{targets: ['{}']}}]}}]",
         proxy.admin_address()
     );
-    let Some(prometheus) = Prometheus::configured(&configuration, scratch) else { return };
+    let prometheus = Prometheus::configured(&configuration, scratch);
     let fires =
         || !prometheus.query(r#"ALERTS{alertname="BindproxyStateFileNotWritten",alertstate="firing"}"#).is_empty();
 
@@ -84,9 +84,7 @@ scrape_configs: [{{job_name: bindproxy, static_configs: [{{targets: ['{}']}}]}}]
 /// The guides of the release 64a285f told people to append these, and a script of theirs may still do so.
 #[test]
 fn the_file_stays_valid_with_the_two_alerts_appended_again() {
-    if !promtool::installed() {
-        return;
-    }
+    promtool::require();
     let appended = r#"  - alert: BindproxyDown
     expr: up{job="bindproxy"} == 0
     for: 1m

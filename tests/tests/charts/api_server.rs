@@ -106,6 +106,7 @@ impl Drop for Server {
 }
 
 #[test]
+#[cfg_attr(lacks = "cluster", ignore = "needs a cluster")]
 fn the_api_server_takes_every_object() {
     let mut server = Server::new();
     // Objects go to namespaces of this test; kinds of others may be missing in this cluster.
@@ -113,7 +114,7 @@ fn the_api_server_takes_every_object() {
     let (_, mut example) = notes();
     example["metadata"]["namespace"] = json!(namespace);
     server.kubectl(&["create", "--dry-run=server", "-f", "-"], &example.to_string()).unwrap();
-    let policies = injection::version_or_skip("the policy that injects sidecars");
+    let policies = injection::version();
     for values in value_files() {
         let manifests = Helm::Four.template(Chart::Operator, &["-f", path(&values)]).unwrap();
         let mut taken = objects(&manifests);
@@ -165,10 +166,10 @@ fn names(list: &Value) -> Vec<&str> {
     list.as_array().into_iter().flatten().map(|item| item["name"].as_str().unwrap()).collect()
 }
 
-/// Installs the chart's injection policy, and returns the label that enables it in a namespace. Returns `None` if the
-/// cluster cannot inject.
-pub(crate) fn injecting(server: &mut Server, name: &str) -> Option<String> {
-    let api = format!("--api-versions={}/MutatingAdmissionPolicy", injection::version_or_skip("the injected sidecar")?);
+/// Installs the chart's injection policy, and returns the label that enables it in a namespace.
+pub(crate) fn injecting(server: &mut Server, name: &str) -> String {
+    let api =
+        format!("--api-versions={}/MutatingAdmissionPolicy", injection::version().expect("a cluster that injects"));
     let name = format!("{name}-{}", std::process::id());
     let label = format!("bindproxy.io/{name}");
     let arguments = [
@@ -186,13 +187,14 @@ pub(crate) fn injecting(server: &mut Server, name: &str) -> Option<String> {
     server.made.push(("mutatingadmissionpolicy", policy_name.clone()));
     server.made.push(("mutatingadmissionpolicybinding", policy_name));
     server.kubectl(&["apply", "-f", "-"], &manifests).unwrap();
-    Some(format!("{label}=enabled"))
+    format!("{label}=enabled")
 }
 
 #[test]
+#[cfg_attr(lacks = "injection", ignore = "needs a cluster that can inject sidecars")]
 fn the_policy_injects_once_and_only_where_both_labels_are() {
     let mut server = Server::new();
-    let Some(enabled) = injecting(&mut server, "inject") else { return };
+    let enabled = injecting(&mut server, "inject");
     let labelled = server.namespace("inject", &[&enabled, "pod-security.kubernetes.io/enforce=restricted"]);
     let other = server.namespace("inject-other", &[]);
 
@@ -290,6 +292,7 @@ const RIGHTS: [(&str, &str, bool); 28] = [
 ];
 
 #[test]
+#[cfg_attr(lacks = "cluster", ignore = "needs a cluster")]
 fn the_operator_has_the_listed_rights_and_only_in_its_namespaces() {
     let mut server = Server::new();
     let (watched, other, home) =

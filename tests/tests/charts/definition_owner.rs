@@ -67,6 +67,7 @@ fn has(release: &str, chart: Chart) -> (String, String) {
 }
 
 #[test]
+#[cfg_attr(lacks = "cluster", ignore = "needs a cluster")]
 fn the_definition_may_be_installed_first_and_stays_with_its_release() {
     for helm in Helm::ALL {
         let mut server = Server::new();

@@ -11,8 +11,8 @@ const FIRST_ID: i64 = 1_000_680_000;
 const REFUSAL: &str = "must be in the range of the namespace";
 
 /// Installs the rule, and returns the label that enables it in a namespace.
-fn demanding_the_range(server: &mut Server) -> String {
-    let name = format!("range-{}", std::process::id());
+fn demanding_the_range(server: &mut Server, name: &str) -> String {
+    let name = format!("{name}-{}", std::process::id());
     let in_range =
         |of: &str, id: &str| format!("{of}.?securityContext.?{id}.orValue({FIRST_ID}) / 10000 == {FIRST_ID} / 10000");
     let rules = [
@@ -35,17 +35,22 @@ fn demanding_the_range(server: &mut Server) -> String {
     format!("{name}=enabled")
 }
 
-#[test]
-fn operator_proxies_and_sidecars_are_admitted() {
-    let mut server = Server::new();
-    let range = demanding_the_range(&mut server);
-    let inject = injecting(&mut server, "inject-range");
-    let labels: Vec<&str> =
-        [&range, "pod-security.kubernetes.io/enforce=restricted"].into_iter().chain(inject.as_deref()).collect();
-    let namespace = server.namespace("range", &labels);
+/// Returns a namespace with these further labels, once the rule holds there.
+fn namespace_with_range(server: &mut Server, name: &str, labels: &[&str]) -> String {
+    let range = demanding_the_range(server, name);
+    let namespace =
+        server.namespace(name, &[&[&range, "pod-security.kubernetes.io/enforce=restricted"], labels].concat());
     wait::until_true("a user outside the range to be refused", NOTICE, || {
         server.admitted(&namespace, &application(json!({}))).is_err_and(|error| error.contains(REFUSAL))
     });
+    namespace
+}
+
+#[test]
+#[cfg_attr(lacks = "cluster", ignore = "needs a cluster")]
+fn operator_proxies_and_sidecars_are_admitted() {
+    let mut server = Server::new();
+    let namespace = namespace_with_range(&mut server, "range", &[]);
 
     let file = |path: &str| objects(&std::fs::read_to_string(root().join(path)).unwrap());
     let chart = objects(&Helm::Four.template(Chart::Operator, &["--set", "tests.ldap={corp.mail.svc:389}"]).unwrap());
@@ -61,10 +66,14 @@ fn operator_proxies_and_sidecars_are_admitted() {
         pod["spec"]["serviceAccountName"] = json!("default");
         server.admitted(&namespace, &pod).unwrap_or_else(|error| panic!("{name}: {error}"));
     }
+}
 
-    if inject.is_none() {
-        return;
-    }
+#[test]
+#[cfg_attr(lacks = "injection", ignore = "needs a cluster that can inject sidecars")]
+fn an_injected_sidecar_is_admitted() {
+    let mut server = Server::new();
+    let inject = injecting(&mut server, "inject-range");
+    let namespace = namespace_with_range(&mut server, "range-injected", &[&inject]);
     for user in [Value::Null, json!(FIRST_ID)] {
         let mut pod = application(json!({}));
         pod["spec"]["securityContext"]["runAsUser"] = user;

@@ -78,10 +78,8 @@ impl Apache {
 
 #[test]
 fn a_stale_password_counts_once_and_searches_can_be_cached() {
-    if !packages::installed(&["/usr/sbin/apache2", "/usr/lib/apache2/modules/mod_authnz_ldap.so", "/usr/bin/curl"]) {
-        return;
-    }
-    let Some(slapd) = Slapd::shared() else { return };
+    packages::require(&["/usr/sbin/apache2", "/usr/lib/apache2/modules/mod_authnz_ldap.so", "/usr/bin/curl"]);
+    let slapd = Slapd::shared();
     let page = Page::read("apache.md");
     slapd.add_user("apache", SERVICE_PASSWORD);
     let proxy = page.proxy(slapd);
@@ -115,10 +113,8 @@ fn a_stale_password_counts_once_and_searches_can_be_cached() {
 
 #[test]
 fn the_log_says_whether_apache_cannot_read_the_certificate_or_does_not_trust_it() {
-    if !packages::installed(&["/usr/sbin/apache2", "/usr/lib/apache2/modules/mod_authnz_ldap.so", "/usr/bin/curl"]) {
-        return;
-    }
-    let Some(slapd) = Slapd::shared() else { return };
+    packages::require(&["/usr/sbin/apache2", "/usr/lib/apache2/modules/mod_authnz_ldap.so", "/usr/bin/curl"]);
+    let slapd = Slapd::shared();
     let page = Page::read("apache.md");
     let files = Scratch::new("trusted");
     std::fs::set_permissions(files.path(), PermissionsExt::from_mode(0o755)).expect("open the directory");

@@ -116,13 +116,14 @@ impl Dovecot {
     }
 }
 
-fn is_installed() -> bool {
-    packages::installed(&["/usr/sbin/dovecot", "/usr/bin/doveadm", "/usr/lib/dovecot/modules/auth/libauthdb_ldap.so"])
+fn require_packages() {
+    packages::require(&["/usr/sbin/dovecot", "/usr/bin/doveadm", "/usr/lib/dovecot/modules/auth/libauthdb_ldap.so"]);
 }
 
 #[test]
 fn a_spray_at_the_mail_server_locks_nobody_and_does_not_reach_the_accounts_without_a_login() {
-    let Some(site) = is_installed().then(|| Site::start(Settings::default())).flatten() else { return };
+    require_packages();
+    let site = Site::start(Settings::default());
     site.slapd.add_user("dovecot", SERVICE_PASSWORD);
     let configuration = Configuration::in_front_of(&site.slapd.endpoint()).section("directory", "");
     let proxy = configuration.section("softLockout", "reserve: 2").section("spraying", "mode: Refuse").start();
@@ -134,10 +135,8 @@ fn a_spray_at_the_mail_server_locks_nobody_and_does_not_reach_the_accounts_witho
 
 #[test]
 fn a_stale_password_counts_once_and_searches_can_be_cached() {
-    if !is_installed() {
-        return;
-    }
-    let Some(slapd) = Slapd::shared() else { return };
+    require_packages();
+    let slapd = Slapd::shared();
     let page = Page::read("dovecot.md");
     slapd.add_user("dovecot", SERVICE_PASSWORD);
     let proxy = page.proxy(slapd);

@@ -103,8 +103,8 @@ struct Site {
 }
 
 impl Site {
-    fn start() -> Option<Self> {
-        let mut servers = [Slapd::start(&Settings::default())?, Slapd::start(&Settings::default())?];
+    fn start() -> Self {
+        let mut servers = [Slapd::start(&Settings::default()), Slapd::start(&Settings::default())];
         share_certificate(&mut servers);
         for server in &servers {
             sssd::add_unix_user(server);
@@ -124,7 +124,7 @@ impl Site {
         let files = Scratch::new("authority");
         fs::set_permissions(files.path(), PermissionsExt::from_mode(0o755)).unwrap();
         fs::copy(&servers[0].authority().ca_file, files.join("ca.crt")).unwrap();
-        Some(Self { servers, forwarders, proxies, files })
+        Self { servers, forwarders, proxies, files }
     }
 
     fn through_proxies(&self, program: Program) -> Login {
@@ -209,7 +209,8 @@ fn in_words(lost: &[bool]) -> String {
 
 #[test]
 fn sssd_does_not_go_offline_beside_a_frozen_primary() {
-    let Some(mut site) = sssd::is_installed().then(Site::start).flatten() else { return };
+    sssd::require_packages();
+    let mut site = Site::start();
     let clients = [site.through_proxies(Program::Sssd)];
     let [lost] = site.suffer(Fault::Frozen, &clients);
     // A busy machine can make the first few logins too slow. Going offline costs about 30.
@@ -224,7 +225,7 @@ fn beside_their_twins() {
     let mut late = Vec::new();
     for fault in [Fault::Frozen, Fault::CutOff, Fault::Restarted] {
         let measure = |program| {
-            let mut site = Site::start().unwrap();
+            let mut site = Site::start();
             let twin = if let Program::SssdAtOneAddress = program { Program::Sssd } else { program };
             let clients = [site.through_proxies(program), site.directly(twin)];
             site.suffer(fault, &clients)

@@ -117,11 +117,9 @@ fn isolate(copy: &Scratch, port: u16) {
 }
 
 fn a_stale_password_counts_once_and_the_hint_finds_the_device(method: Method, user: &str) {
-    if !packages::installed(&PROGRAMS) {
-        return;
-    }
+    packages::require(&PROGRAMS);
     // Not the shared slapd: both tests add the service account that the page names.
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let page = Page::read("freeradius.md");
     slapd.add_user("freeradius", SERVICE_PASSWORD);
     let dn = slapd.add_user(user, "right");

@@ -13,7 +13,8 @@ const HAPROXY: &str = "/usr/sbin/haproxy";
 
 #[test]
 fn its_checks_are_not_logged_and_a_client_that_distrusts_the_certificate_is() {
-    let Some(slapd) = packages::installed(&[HAPROXY]).then(Slapd::shared).flatten() else { return };
+    packages::require(&[HAPROXY]);
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let (front, files) = (proxy.ldaps(), Scratch::new("haproxy"));
     let server = |version| {

@@ -41,11 +41,9 @@ impl Application {
 
 #[test]
 fn a_pool_of_ten_sorts_pages_and_reads_20_megabytes() {
-    if !packages::installed(&[JAVA]) {
-        return;
-    }
+    packages::require(&[JAVA]);
     let settings = Settings { sorts: true, entries: slapd::listed_people(1_000, 20_000), ..Settings::default() };
-    let Some(slapd) = Slapd::start(&settings) else { return };
+    let slapd = Slapd::start(&settings);
     let proxy = Configuration::in_front_of(&slapd.endpoint()).argument("--workers=2").start();
     let scratch = Scratch::new("jndi");
     let source = scratch.write("Pool.java", include_str!("Pool.java"));

@@ -28,13 +28,14 @@ fn who_am_i(front: &Endpoint, dn: &str, password: &str, more: &[&str]) -> (Optio
     (status.code(), output)
 }
 
-fn setting() -> Option<&'static Slapd> {
-    if packages::installed(&["/usr/bin/ldapwhoami", "/usr/bin/ldapsearch"]) { Slapd::shared() } else { None }
+fn setting() -> &'static Slapd {
+    packages::require(&["/usr/bin/ldapwhoami", "/usr/bin/ldapsearch"]);
+    Slapd::shared()
 }
 
 #[test]
 fn a_stale_password_counts_once() {
-    let Some(slapd) = setting() else { return };
+    let slapd = setting();
     let proxy = Configuration::in_front_of(&slapd.ldaps()).start();
     for (kind, front) in [
         ("clear", proxy.endpoint()),
@@ -69,7 +70,7 @@ fn a_stale_password_counts_once() {
 
 #[test]
 fn search_is_the_same_through_the_proxy() {
-    let Some(slapd) = setting() else { return };
+    let slapd = setting();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("searcher", "right");
     let search = |front: &Endpoint, more: &[&str]| {
@@ -90,7 +91,7 @@ fn search_is_the_same_through_the_proxy() {
 
 #[test]
 fn a_password_changed_by_ldappasswd_is_accepted_at_once() {
-    let Some(slapd) = setting() else { return };
+    let slapd = setting();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let front = proxy.start_tls();
     let dn = slapd.add_user("changer", "old");

@@ -24,10 +24,8 @@ fn look_up(scratch: &Scratch, settings: &str, address: &str) -> (Option<String>,
 
 #[test]
 fn an_old_password_does_not_lock_the_service_account() {
-    if !packages::installed(&["/usr/sbin/postmap", "/usr/lib/postfix/postfix-ldap.so"]) {
-        return;
-    }
-    let Some(slapd) = Slapd::shared() else { return };
+    packages::require(&["/usr/sbin/postmap", "/usr/lib/postfix/postfix-ldap.so"]);
+    let slapd = Slapd::shared();
     let page = Page::read("postfix.md");
     let account = slapd.add_user("postfix", SERVICE_PASSWORD);
     slapd.add_user_with("recipient", "right", &[("mail", "r.ecipient@example.org")]);

@@ -111,10 +111,8 @@ fn as_postgres(program: &str) -> Command {
 
 #[test]
 fn a_stale_password_counts_once() {
-    if !packages::installed(&[&path_of("postgres"), &path_of("psql")]) {
-        return;
-    }
-    let Some(slapd) = Slapd::shared() else { return };
+    packages::require(&[&path_of("postgres"), &path_of("psql")]);
+    let slapd = Slapd::shared();
     let page = Page::read("postgresql.md");
     slapd.add_user("postgres", SERVICE_PASSWORD);
     let dn = slapd.add_user("dbuser", "right");

@@ -14,12 +14,10 @@ use bindproxy_tests::{packages, process};
 const PACKAGES: [&str; 2] = ["python-ldap==3.4.8", "ldap3==2.9.1"];
 
 /// The interpreter of a virtual environment with both libraries, kept in `target/` from run to run.
-fn interpreter() -> Option<&'static Path> {
-    static INTERPRETER: OnceLock<Option<PathBuf>> = OnceLock::new();
+fn interpreter() -> &'static Path {
+    static INTERPRETER: OnceLock<PathBuf> = OnceLock::new();
     let make = || {
-        if !packages::installed(&["/usr/bin/python3", "/usr/include/ldap.h", "/usr/include/sasl/sasl.h"]) {
-            return None;
-        }
+        packages::require(&["/usr/bin/python3", "/usr/include/ldap.h", "/usr/include/sasl/sasl.h"]);
         let executable = std::env::current_exe().expect("the path of this test");
         let target = executable.ancestors().nth(3).expect("a test lies in target/PROFILE/deps");
         let environment = target.join("tests-venv");
@@ -28,7 +26,7 @@ fn interpreter() -> Option<&'static Path> {
         let marker = environment.join("installed");
         let wanted = PACKAGES.join("\n");
         if std::fs::read_to_string(&marker).is_ok_and(|installed| installed == wanted) {
-            return Some(interpreter);
+            return interpreter;
         }
         let watch = Stopwatch::start();
         process::run(Command::new("/usr/bin/python3").args(["-m", "venv", "--clear"]).arg(&environment));
@@ -39,16 +37,16 @@ fn interpreter() -> Option<&'static Path> {
         );
         std::fs::write(marker, wanted).expect("write the marker");
         watch.report("Python libraries installed");
-        Some(interpreter)
+        interpreter
     };
-    INTERPRETER.get_or_init(make).as_deref()
+    INTERPRETER.get_or_init(make)
 }
 
 /// Runs a script; it fails the test by an exception. Returns what it printed.
-fn run(script: &str, arguments: &[&str]) -> Option<String> {
-    let output = process::run(Command::new(interpreter()?).arg("-c").arg(script).args(arguments));
+fn run(script: &str, arguments: &[&str]) -> String {
+    let output = process::run(Command::new(interpreter()).arg("-c").arg(script).args(arguments));
     assert!(output.ends_with("done\n"), "{output}");
-    Some(output)
+    output
 }
 
 const PYTHON_LDAP: &str = r#"
@@ -151,22 +149,20 @@ print('done')
 
 #[test]
 fn a_stale_password_from_python_ldap_costs_one_failure() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.ldaps()).start();
     for (kind, front) in [("ldaps", proxy.ldaps()), ("starttls", proxy.start_tls())] {
         let dn = slapd.add_user(&format!("python-ldap-{kind}"), "right");
         let ca_file = front.ca_file.as_ref().expect("an authority").display().to_string();
         run(PYTHON_LDAP, &[&front.url(), &ca_file, &dn, PEOPLE]);
-        if interpreter().is_some() {
-            assert_eq!(slapd.binds(&dn), 3, "{kind}: two logins and one failure");
-            assert!(!slapd.locked(&dn));
-        }
+        assert_eq!(slapd.binds(&dn), 3, "{kind}: two logins and one failure");
+        assert!(!slapd.locked(&dn));
     }
 }
 
 #[test]
 fn a_stale_password_from_ldap3_costs_one_failure() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     for (kind, front) in [("clear", proxy.endpoint()), ("ldaps", proxy.ldaps()), ("starttls", proxy.start_tls())] {
         let dn = slapd.add_user(&format!("ldap3-{kind}"), "right");
@@ -174,15 +170,13 @@ fn a_stale_password_from_ldap3_costs_one_failure() {
         let address = front.socket_address();
         let host = if kind == "clear" { "127.0.0.1" } else { "localhost" };
         run(LDAP3, &[host, &address.port().to_string(), kind, &ca_file, &dn, PEOPLE]);
-        if interpreter().is_some() {
-            assert_eq!(slapd.binds(&dn), 5, "{kind}: three logins, the stale password and the replaced one");
-            assert!(!slapd.locked(&dn));
-        }
+        assert_eq!(slapd.binds(&dn), 5, "{kind}: three logins, the stale password and the replaced one");
+        assert!(!slapd.locked(&dn));
     }
 }
 
 /// Who ldap3 is after a login by NTLM.
-fn ntlm(endpoint: &Endpoint, user: &str) -> Option<String> {
+fn ntlm(endpoint: &Endpoint, user: &str) -> String {
     let address = endpoint.socket_address();
     run(NTLM, &[&address.ip().to_string(), &address.port().to_string(), user])
 }
@@ -190,11 +184,11 @@ fn ntlm(endpoint: &Endpoint, user: &str) -> Option<String> {
 #[test]
 fn ldap3_logs_in_by_ntlm() {
     let directory = ActiveDirectory::start(&[Account::new("administrator", "right")]);
-    let Some(output) = ntlm(&directory.endpoint(), "CORP\\administrator") else { return };
+    let output = ntlm(&directory.endpoint(), "CORP\\administrator");
     assert_eq!(output, "True u:CORP\\administrator\ndone\n");
     let methods: Vec<Method> = directory.binds().iter().map(|bind| bind.method).collect();
     assert_eq!(methods, [Method::PackageDiscovery, Method::NtlmNegotiate, Method::NtlmResponse]);
-    assert_eq!(ntlm(&directory.endpoint(), "CORP\\nobody").as_deref(), Some("False None\ndone\n"));
+    assert_eq!(ntlm(&directory.endpoint(), "CORP\\nobody"), "False None\ndone\n");
 }
 
 /// The last bind of an NTLM login has an empty name and is no anonymous one.
@@ -204,7 +198,7 @@ fn no_other_client_inherits_an_ntlm_login() {
     let proxy =
         Configuration::in_front_of(&directory.endpoint()).section("upstreamPolicy", "maxConnections: 1").start();
     for _ in 0..2 {
-        let Some(output) = ntlm(&proxy.endpoint(), "CORP\\administrator") else { return };
+        let output = ntlm(&proxy.endpoint(), "CORP\\administrator");
         assert_eq!(output, "True u:CORP\\administrator\ndone\n");
         assert_eq!(proxy.endpoint().connect().who_am_i(), "", "a client that never bound");
     }

@@ -99,8 +99,8 @@ impl Sssd {
     }
 }
 
-pub(crate) fn is_installed() -> bool {
-    packages::installed(&["/usr/sbin/sssd", "/usr/share/doc/sssd-ldap", "/usr/bin/pamtester"])
+pub(crate) fn require_packages() {
+    packages::require(&["/usr/sbin/sssd", "/usr/share/doc/sssd-ldap", "/usr/bin/pamtester"]);
 }
 
 /// Adds `unixuser`, whose password is `right`.
@@ -120,7 +120,8 @@ pub(crate) fn add_unix_user(slapd: &Slapd) -> String {
 
 #[test]
 fn a_stale_password_counts_once_and_searches_can_be_cached() {
-    let Some(slapd) = is_installed().then(Slapd::shared).flatten() else { return };
+    require_packages();
+    let slapd = Slapd::shared();
     let page = Page::read("sssd.md");
     slapd.add_user("sssd", SERVICE_PASSWORD);
     let dn = add_unix_user(slapd);

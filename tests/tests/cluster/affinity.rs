@@ -13,8 +13,7 @@ const MEMBERS: usize = 3;
 
 #[test]
 fn members_agree_and_a_new_hashing_key_moves_no_name() {
-    let directories = TwoDirectories::start(&Settings { listens_everywhere: true, ..Settings::default() })
-        .expect("slapd is installed");
+    let directories = TwoDirectories::start(&Settings { listens_everywhere: true, ..Settings::default() });
     let [one, other] = directories.0.each_ref().map(|server| server.endpoint().socket_address());
     let plan = Plan::new(MEMBERS, one).directory(other).section("upstreamPolicy", "strategy: Affinity");
     let mut lab = Lab::start(&plan);

@@ -24,7 +24,7 @@ pub(crate) fn slapd() -> &'static Slapd {
 
 /// Starts a slapd for one test, which may freeze it.
 pub(crate) fn own_slapd() -> Slapd {
-    Slapd::start(&Settings { listens_everywhere: true, ..Settings::default() }).expect("slapd is installed")
+    Slapd::start(&Settings { listens_everywhere: true, ..Settings::default() })
 }
 
 /// A cluster of so many pods in front of [`slapd`].

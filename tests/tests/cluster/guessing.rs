@@ -50,9 +50,10 @@ fn start_both([earlier, updated]: [Configuration; 2], files: &Scratch) -> [Proxy
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn a_member_without_the_limit_keeps_its_promises_and_the_trees_come_to_rest() {
-    let Some(release) = releases::since("64a285f").into_iter().next() else { return };
-    let site = Site::start(&Settings::default()).expect("slapd is installed");
+    let release = releases::since("64a285f")[0];
+    let site = Site::start(&Settings::default());
     let files = Scratch::new("members");
     let members = start_both([site.soft_lockout("").program(&release.binary()), site.soft_lockout("")], &files);
     let [earlier, updated] = members.each_ref().map(Proxy::endpoint);
@@ -78,9 +79,10 @@ fn a_member_without_the_limit_keeps_its_promises_and_the_trees_come_to_rest() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn a_member_without_applications_locks_nobody_keeps_the_limit_and_passes_a_stop_on() {
-    let Some(release) = releases::since("8871b47").into_iter().next() else { return };
-    let site = Site::start(&Settings::default()).expect("slapd is installed");
+    let release = releases::since("8871b47")[0];
+    let site = Site::start(&Settings::default());
     let files = Scratch::new("members");
     let named = site.soft_lockout("").section("applications", WEBMAIL);
     let mut members = start_both([site.soft_lockout("").program(&release.binary()), named], &files);

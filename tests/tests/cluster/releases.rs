@@ -10,8 +10,9 @@ use crate::fixture::{plan, slapd};
 
 /// The records of the first release are shorter than all later ones.
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn a_member_that_cannot_be_read_is_named_and_left_alone() {
-    let Some(first) = releases::all().into_iter().next() else { return };
+    let first = releases::all()[0];
     let dn = slapd().add_user("beside-unreadable", "right");
     let mut lab = Lab::prepare(&plan(2));
     (0..2).for_each(|pod| lab.pod_mut(pod).set_program(&first.binary()));

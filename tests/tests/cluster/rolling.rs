@@ -9,7 +9,7 @@ use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::begin_login;
 use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::proxy::binary;
-use bindproxy_tests::releases::{self, Release};
+use bindproxy_tests::releases;
 use bindproxy_tests::request;
 use bindproxy_tests::wait::{self, Stopwatch};
 use parking_lot::RwLock;
@@ -47,8 +47,9 @@ fn the_directory_counts_one_failure_of_each_device_over_the_whole_roll() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn an_update_from_the_previous_release_and_its_rollback_forget_no_failure() {
-    let Some(previous) = releases::previous().map(Release::binary) else { return };
+    let previous = releases::previous().binary();
     roll("updated", &previous, &[binary(), previous.clone()]);
 }
 

@@ -17,6 +17,7 @@ use crate::fixture::{SOON, own_slapd};
 const USERS: [&str; 4] = ["olga", "Özlem Kaya", "Иван Петров", "ann  lee"];
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn from_each_release_and_back_each_password_fails_once_and_no_owner_is_refused() {
     // Each roll has a slapd and three members, and all at once would starve the other tests.
     for some in releases::since("a7f345f").chunks(3) {

@@ -12,7 +12,7 @@ use crate::fixture::SOON;
 
 #[test]
 fn three_members_withstand_a_spray_and_forget_it_together() {
-    let site = Site::start(Settings { listens_everywhere: true, ..Settings::default() }).expect("slapd is installed");
+    let site = Site::start(Settings { listens_everywhere: true, ..Settings::default() });
     let plan = Plan::new(3, site.slapd.endpoint().socket_address()).coordination("Strict").section("directory", "");
     let lab = Lab::start(&plan.section("softLockout", "reserve: 2").section("spraying", "mode: Refuse"));
     wait::until_true("the policy at all members", SOON, || lab.sum("bindproxy_lockout_safe", &[]) == 3.0);

@@ -137,7 +137,7 @@ fn unread(proxy: &Proxy) -> Vec<Value> {
 
 #[test]
 fn a_single_proxy_brings_all_that_it_knows_into_the_cluster_whichever_member_starts_first() {
-    let site = Site::start(&Settings::default()).expect("slapd is installed");
+    let site = Site::start(&Settings::default());
     for (number, (first, lead)) in
         [(Some(0), WRONG), (Some(1), WRONG), (Some(1), -WRONG), (None, WRONG)].into_iter().enumerate()
     {
@@ -154,7 +154,7 @@ fn a_single_proxy_brings_all_that_it_knows_into_the_cluster_whichever_member_sta
 
 #[test]
 fn members_that_restart_together_lose_nothing_although_their_clocks_differ() {
-    let site = Site::start(&Settings::default()).expect("slapd is installed");
+    let site = Site::start(&Settings::default());
     let hosts = Hosts::new(&site, WRONG);
     // The cluster gets the time of the second host, so the first one's file seems to be from the future.
     let members = hosts.start_in_turn(1);
@@ -172,7 +172,7 @@ fn members_that_restart_together_lose_nothing_although_their_clocks_differ() {
 
 #[test]
 fn a_member_saves_what_it_has_only_heard_of() {
-    let site = Site::start(&Settings::default()).expect("slapd is installed");
+    let site = Site::start(&Settings::default());
     let hosts = Hosts::new(&site, 0);
     let [first, mut second] = hosts.start_in_turn(0);
     let dn = site.add_known_account("heard-of", &first.endpoint());
@@ -191,7 +191,7 @@ fn a_member_saves_what_it_has_only_heard_of() {
 
 #[test]
 fn a_file_does_not_bring_back_a_failure_that_was_flushed_while_its_proxy_was_down() {
-    let site = Site::start(&Settings::default()).expect("slapd is installed");
+    let site = Site::start(&Settings::default());
     for (was_member, lead) in [(true, WRONG), (false, -WRONG)] {
         let hosts = Hosts::new(&site, lead);
         let first = start(&if was_member { hosts.member(0, &[0]) } else { hosts.single() });
@@ -217,7 +217,7 @@ fn a_file_does_not_bring_back_a_failure_that_was_flushed_while_its_proxy_was_dow
 
 #[test]
 fn a_member_keeps_a_file_that_it_cannot_read_or_has_not_restored_yet() {
-    let site = Site::start(&Settings::default()).expect("slapd is installed");
+    let site = Site::start(&Settings::default());
     let hosts = Hosts::new(&site, 0);
     std::fs::write(hosts.state_file(0), "notes").unwrap();
     let mut member = start(&hosts.member(0, &[0]));
@@ -245,8 +245,9 @@ fn a_member_keeps_a_file_that_it_cannot_read_or_has_not_restored_yet() {
 
 /// The first release had no state file.
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_file_of_each_release_opens_whole_in_a_member_and_the_release_opens_the_members() {
-    let site = Site::start(&Settings::default()).expect("slapd is installed");
+    let site = Site::start(&Settings::default());
     for release in releases::since("a7f345f") {
         let hosts = Hosts::new(&site, 0);
         let earlier = hosts.single().program(&release.binary());

@@ -10,9 +10,7 @@ use crate::every_directory::first_sentence::tells_obstacle;
 use crate::every_directory::settled::start;
 
 pub(crate) fn let_read(reader: &str) {
-    if let Some(directory) = DirectoryServer389::shared() {
-        add_rule(directory, reader);
-    }
+    add_rule(DirectoryServer389::shared(), reader);
 }
 
 /// Adds the advised rule above the accounts.
@@ -24,7 +22,7 @@ pub(crate) fn add_rule(directory: &DirectoryServer389, reader: &str) {
 /// On a server of its own, because other tests add people whom everybody may read.
 #[test]
 fn the_suggested_access_rule_is_needed_and_enough_to_read_accounts() {
-    let Some(directory) = &DirectoryServer389::start_without_tls() else { return };
+    let directory = &DirectoryServer389::start_without_tls();
     let reader = directory.add_user("poor-reader", "reader-password");
     let dn = directory.add_user("hidden", "right");
     let reading = Reading::start(directory, &reader, "reader-password");
@@ -43,7 +41,7 @@ fn the_suggested_access_rule_is_needed_and_enough_to_read_accounts() {
 /// A missing account is tried again, so a wrong password must not be taken for one.
 #[test]
 fn a_missing_reader_account_is_distinguished_from_a_hidden_one() {
-    let Some(directory) = &DirectoryServer389::start_without_tls() else { return };
+    let directory = &DirectoryServer389::start_without_tls();
     let is_missing = |name: &str| {
         let reading = Reading::start(directory, name, "wrong");
         wait::until_true("the refusal", PATIENCE, || reading.access()["reason"] == "CredentialsRefused");
@@ -61,7 +59,7 @@ fn a_missing_reader_account_is_distinguished_from_a_hidden_one() {
 
 #[test]
 fn the_first_sentence_names_what_keeps_the_right_password_out() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    let (directory, reading) = start(&[]);
     for (user, attribute, value, sentence) in [
         ("told-old", "passwordExpirationTime", "20200101000000Z", "The password of {} has expired."),
         ("told-disabled", "nsAccountLock", "true", "The account of {} is disabled."),

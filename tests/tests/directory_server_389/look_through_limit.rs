@@ -24,7 +24,7 @@ const NAMES_OF_ALICE: [&str; 2] = ["alice", "alice@corp.example"];
 /// On a server of its own, because the limit is the server's.
 #[test]
 fn the_tools_name_the_remedy_of_the_guide_and_find_the_newest_accounts_with_it() {
-    let Some(directory) = &DirectoryServer389::start_without_tls() else { return };
+    let directory = &DirectoryServer389::start_without_tls();
     directory.turn_access_log_off();
     let set =
         |dn: &str, attribute, value: &str| directory.modify(dn, &[(Change::Replace, attribute, &[value.as_bytes()])]);

@@ -18,7 +18,7 @@ use bindproxy_tests::directory_server_389::{DirectoryServer389, MANAGER, MANAGER
 use bindproxy_tests::request;
 use every_directory::Quirks;
 
-fn directory() -> Option<&'static DirectoryServer389> {
+fn directory() -> &'static DirectoryServer389 {
     DirectoryServer389::shared()
 }
 
@@ -39,9 +39,9 @@ const QUIRKS: Quirks = Quirks {
 #[test]
 fn differential() {
     if differential::is_asked_for() {
-        let Some(mut own) = DirectoryServer389::start() else { return };
+        let mut own = DirectoryServer389::start();
         differential::compare(Server::Own(&mut own));
-    } else if let Some(shared) = directory() {
-        differential::compare(Server::Shared(shared));
+    } else {
+        differential::compare(Server::Shared(directory()));
     }
 }

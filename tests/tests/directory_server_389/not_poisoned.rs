@@ -32,7 +32,7 @@ fn the_refusal_of_an_expired_password_is_not_remembered() {
 /// This directory takes `password NUL` for `password`, so the two must not share an entry.
 #[test]
 fn a_trailing_nul_is_another_password() {
-    let Some((server, proxy)) = setting() else { return };
+    let (server, proxy) = setting();
     let dn = server.add_user("nul", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "wrong"), 49);
     assert_eq!(login(&proxy.endpoint(), &dn, "right\0"), login(&server.endpoint(), &dn, "right\0"));
@@ -41,7 +41,7 @@ fn a_trailing_nul_is_another_password() {
 
 #[test]
 fn an_empty_password_costs_no_failure() {
-    let Some((server, proxy)) = setting() else { return };
+    let (server, proxy) = setting();
     let dn = server.add_user("empty", "right");
     never_from_the_cache(server, &proxy.endpoint(), &dn, "", 53);
     assert_eq!(server.failures(&dn), 0);
@@ -50,7 +50,7 @@ fn an_empty_password_costs_no_failure() {
 /// The server refuses the controls of a bind that follows one of version 2 on the same connection.
 #[test]
 fn a_bind_of_version_3_succeeds_after_one_of_version_2() {
-    let Some((server, proxy)) = setting() else { return };
+    let (server, proxy) = setting();
     let dn = server.add_user("both-versions", "right");
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.ask(&request::bind_version(2, &dn, "right")).code(), 0);
@@ -59,13 +59,13 @@ fn a_bind_of_version_3_succeeds_after_one_of_version_2() {
 
 #[test]
 fn sasl_plain_reaches_the_directory_every_time() {
-    let Some((server, proxy)) = setting() else { return };
+    let (server, proxy) = setting();
     let dn = server.add_user("plain-sasl", "right");
     let bind = |password: &str| {
         let credentials = format!("\0dn:{dn}\0{password}");
         proxy.endpoint().connect().ask(&request::bind_sasl("PLAIN", Some(credentials.as_bytes()))).code()
     };
-    let log = || crate::directory().expect("it runs").log();
+    let log = || crate::directory().log();
     let counted = || log().lines().filter(|line| line.contains(" method=sasl ") && line.contains("mech=PLAIN")).count();
     let before = counted();
     for _ in 0..3 {

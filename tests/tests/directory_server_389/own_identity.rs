@@ -9,7 +9,7 @@ use bindproxy_tests::scratch::Scratch;
 
 #[test]
 fn the_proxys_certificate_logs_no_client_in() {
-    let Some(server) = DirectoryServer389::shared() else { return };
+    let server = DirectoryServer389::shared();
     let scratch = Scratch::new("own-identity");
     let authority = Authority::new(scratch.path());
     server.trust_clients_of(&authority);

@@ -7,7 +7,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 
 #[test]
 fn a_user_who_must_change_the_password_shares_nothing() {
-    let Some(server) = DirectoryServer389::shared() else { return };
+    let server = DirectoryServer389::shared();
     let dn = server.add_user("must-change", "right");
     let proxy = eager_proxy(&server.endpoint(), 1);
     let mut earlier = crowd::sharing(&proxy, &dn, "right", 3);

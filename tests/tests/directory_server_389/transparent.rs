@@ -10,7 +10,7 @@ use super::unfinished_paging::add_list;
 
 #[test]
 fn the_refusal_of_an_expired_password_passes_unchanged() {
-    let Some((server, proxy)) = setting() else { return };
+    let (server, proxy) = setting();
     // Each of these refusals counts as a failure, so the scenes have an account each.
     let [dn, other] = ["t-expired", "t-expired-too"].map(|user| {
         let dn = server.add_user(user, "right");
@@ -27,7 +27,7 @@ fn the_refusal_of_an_expired_password_passes_unchanged() {
 
 #[test]
 fn operations_of_389_ds_pass_unchanged() {
-    let Some((server, proxy)) = setting() else { return };
+    let (server, proxy) = setting();
     let dn = server.add_user("t-listed", "right");
     let all = || request::present("objectClass");
     let scenes = [

@@ -55,7 +55,7 @@ fn go_on_searching(clients: &mut [Connection], base: &str) -> Vec<End> {
 }
 
 fn the_next_clients_stay_connected(name: &str, sharing: &str, logs_in: bool) {
-    let Some(server) = DirectoryServer389::shared() else { return };
+    let server = DirectoryServer389::shared();
     let base = add_list(server, name);
     let [reader, other] = ["reader", "other"].map(|role| server.add_user(&format!("{name}-{role}"), "right"));
     let proxy = proxy(server, sharing);
@@ -85,7 +85,7 @@ fn the_next_clients_stay_connected_after_an_anonymous_one() {
 }
 
 fn the_others_keep_the_shared_connection(name: &str, then: fn(Connection) -> Option<Connection>) {
-    let Some(server) = DirectoryServer389::shared() else { return };
+    let server = DirectoryServer389::shared();
     let base = add_list(server, name);
     let dn = server.add_user(name, "right");
     let proxy = proxy(server, "mode: SameCredentials");
@@ -119,7 +119,7 @@ fn the_others_keep_the_shared_connection_of_a_client_that_stays() {
 /// On another connection, 389 DS would end the search with success before its last entry.
 #[test]
 fn an_anonymous_client_that_loses_its_connection_between_two_pages_is_disconnected() {
-    let Some(server) = DirectoryServer389::shared() else { return };
+    let server = DirectoryServer389::shared();
     let base = add_list(server, "unfinished-shortage");
     let other = server.add_user("unfinished-shortage", "right");
     let policy = "maxConnections: 1, connectTimeoutSeconds: 60";

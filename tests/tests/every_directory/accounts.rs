@@ -9,7 +9,7 @@ use crate::QUIRKS;
 
 #[test]
 fn explain_agrees_with_the_directory() {
-    let Some((directory, _)) = setting() else { return };
+    let (directory, _) = setting();
     let reader = directory.add_user("reader", "reader-password");
     (QUIRKS.let_read)(&reader);
     let reading = Reading::start(directory, &reader, "reader-password");
@@ -51,7 +51,7 @@ fn explain_agrees_with_the_directory() {
 
 #[test]
 fn a_wrong_password_of_the_reader_account_is_tried_once() {
-    let Some((directory, _)) = setting() else { return };
+    let (directory, _) = setting();
     let reader = directory.add_user("forgetful-reader", "right");
     (QUIRKS.let_read)(&reader);
     let reading = Reading::start(directory, &reader, "wrong");
@@ -73,7 +73,7 @@ fn a_wrong_password_of_the_reader_account_is_tried_once() {
 
 #[test]
 fn a_reader_account_that_was_locked_is_tried_again_and_a_wrong_password_only_once() {
-    let Some((directory, _)) = setting() else { return };
+    let (directory, _) = setting();
     let readers = [("unlocked-reader", "right"), ("unlocked-wrong-reader", "wrong")].map(|(user, password)| {
         let dn = directory.add_user(user, "right");
         (QUIRKS.let_read)(&dn);

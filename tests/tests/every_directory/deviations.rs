@@ -12,7 +12,7 @@ const MESSAGE_IDS: [&[u8]; 5] = [&[0], &[], &[0x80], &[0xFF, 0x7F], &[0x80, 0, 0
 
 #[test]
 fn a_message_id_that_is_not_positive_is_answered_as_directly() {
-    let Some((directory, proxy)) = setting() else { return };
+    let (directory, proxy) = setting();
     let sharing = "sharing: {mode: SameCredentials, afterMilliseconds: 0}";
     let sharing = Configuration::in_front_of(&directory.endpoint()).section("upstreamPolicy", sharing).start();
     let dn = directory.add_user("odd-ids", "right");

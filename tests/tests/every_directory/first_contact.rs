@@ -47,8 +47,8 @@ impl Contact {
 }
 
 /// Adds an account that may read the others, and returns its DN.
-fn reader(name: &str, password: &str) -> Option<(String, Contact)> {
-    let (directory, _) = setting()?;
+fn reader(name: &str, password: &str) -> (String, Contact) {
+    let (directory, _) = setting();
     let dn = directory.add_user(name, password);
     // The reader account's own entry proves nothing, and 389 DS shows its tracking only after a change.
     let other = directory.add_user(&format!("{name}-2"), "old");
@@ -56,13 +56,13 @@ fn reader(name: &str, password: &str) -> Option<(String, Contact)> {
     assert_eq!(answer.code(), 0, "{answer:?}");
     (QUIRKS.let_read)(&dn);
     let contact = Contact::new(&directory.ldaps(), &dn, password);
-    Some((dn, contact))
+    (dn, contact)
 }
 
 #[test]
 fn no_form_of_a_file_costs_a_failed_bind() {
     const PASSWORD: &str = "Grüße-4711";
-    let (Some((directory, _)), Some((dn, contact))) = (setting(), reader("saved-reader", PASSWORD)) else { return };
+    let ((directory, _), (dn, contact)) = (setting(), reader("saved-reader", PASSWORD));
     let authority = std::fs::read_to_string(contact.files.join("ca")).expect("the authority");
     let passwords = saved::texts(PASSWORD);
     for ((form, ca), (encoding, password)) in saved::certificates(&[&authority]).iter().zip(passwords.iter().cycle()) {
@@ -83,7 +83,7 @@ fn no_form_of_a_file_costs_a_failed_bind() {
 
 #[test]
 fn a_refusal_of_the_reader_account_is_put_into_words() {
-    let (Some((directory, _)), Some((dn, contact))) = (setting(), reader("locked-reader", "right")) else { return };
+    let ((directory, _), (dn, contact)) = (setting(), reader("locked-reader", "right"));
     directory.lock(&dn);
     contact.is_refused(": the account is locked; unlock it");
     let (passes, output) = Contact::new(&directory.ldaps(), QUIRKS.nobody, "right").check("");
@@ -92,7 +92,7 @@ fn a_refusal_of_the_reader_account_is_put_into_words() {
 
 #[test]
 fn bases_and_groups_that_do_not_exist_are_named() {
-    let Some((dn, contact)) = reader("seeking-reader", "right") else { return };
+    let (dn, contact) = reader("seeking-reader", "right");
     let suffix = &dn[dn.to_lowercase().find("dc=").expect("a domain")..];
     let (passes, output) = contact.check(&format!("  baseDNs: [{suffix}]\n"));
     assert!(!passes && output.contains("do not exist in this directory; write each whole DN in quotes"), "{output}");

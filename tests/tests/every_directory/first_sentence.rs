@@ -33,7 +33,7 @@ pub(crate) fn about_refused(directory: &dyn TestDirectory, proxy: &Proxy, dn: &s
 /// `{}` in `expected` stands for the user.
 #[track_caller]
 pub(crate) fn tells_obstacle(proxy: &Proxy, user: &str, obstacle: impl FnOnce(&str), expected: &str) {
-    let directory: &dyn TestDirectory = crate::directory().unwrap();
+    let directory: &dyn TestDirectory = crate::directory();
     let dn = directory.add_user(user, "right");
     assert_eq!(login(&directory.endpoint(), &dn, "right"), 0);
     assert_eq!(sentence(proxy, user), format!("{user} can log in. Nothing is wrong here."));
@@ -55,7 +55,7 @@ pub(crate) fn lock_by_guesses(directory: &dyn TestDirectory, proxy: &Proxy, name
 
 #[test]
 fn explain_says_when_the_right_password_is_held_back() {
-    let Some((directory, reading)) = start(&[("softLockout", "reserve: 2"), POLICY]) else { return };
+    let (directory, reading) = start(&[("softLockout", "reserve: 2"), POLICY]);
     let (proxy, dn) = (&reading.proxy, directory.add_user("told-held-back", "right"));
     let fails_elsewhere = |failures| {
         assert_eq!(login(&directory.endpoint(), &dn, &format!("guess-{failures}")), 49);
@@ -81,18 +81,18 @@ fn explain_says_when_the_right_password_is_held_back() {
 
 #[test]
 fn a_proxy_that_started_after_the_lock_does_not_know_its_cause() {
-    let Some((directory, before)) = start(&[POLICY]) else { return };
+    let (directory, before) = start(&[POLICY]);
     let dn = directory.add_user("told-restart", "right");
     lock_by_guesses(directory, &before.proxy, &dn, &dn);
     assert!(about_refused(directory, &before.proxy, &dn).ends_with(", by different passwords."));
-    let Some((_, after)) = start(&[POLICY]) else { return };
+    let (_, after) = start(&[POLICY]);
     let said = about_refused(directory, &after.proxy, &dn);
     assert!(said.contains("The cause is not known: bindproxy has a full record of only the last"), "{said}");
 }
 
 #[test]
 fn the_owner_who_tries_a_locked_account_is_not_blamed() {
-    let Some((directory, reading)) = start(&[POLICY]) else { return };
+    let (directory, reading) = start(&[POLICY]);
     let dn = directory.add_user("told-owner", "right");
     directory.lock(&dn);
     (0..4).for_each(|_| assert_ne!(login(&reading.proxy.endpoint(), &dn, "right"), 0));
@@ -102,8 +102,7 @@ fn the_owner_who_tries_a_locked_account_is_not_blamed() {
 
 #[test]
 fn without_directory_the_last_answer_is_told_until_the_next_login() {
-    let Some(directory) = crate::directory() else { return };
-    let directory: &dyn TestDirectory = directory;
+    let directory: &dyn TestDirectory = crate::directory();
     let proxy = Configuration::in_front_of(&directory.endpoint()).start();
     let dn = directory.add_user("last-answer", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);

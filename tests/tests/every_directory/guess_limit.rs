@@ -11,12 +11,12 @@ use super::settled::{self, SETTLED, account, reset};
 use crate::QUIRKS;
 
 /// Starts a proxy at which the owner has logged in, and the guesser has then been stopped.
-fn after_guesses(user: &str) -> Option<(&'static dyn TestDirectory, Reading, &'static str)> {
+fn after_guesses(user: &str) -> (&'static dyn TestDirectory, Reading, &'static str) {
     let mut sections = vec![("softLockout", "")];
     if !QUIRKS.shows_policy {
         sections.push(("lockoutPolicy", "maxFailures: 3, windowSeconds: 3600, lockoutSeconds: 3600"));
     }
-    let (directory, reading) = settled::start(&sections)?;
+    let (directory, reading) = settled::start(&sections);
     reading.safety();
     let dn = account(user);
     let front = reading.proxy.endpoint();
@@ -25,12 +25,12 @@ fn after_guesses(user: &str) -> Option<(&'static dyn TestDirectory, Reading, &'s
     assert_stopped(directory, GUESSER, &front, dn);
     directory.assert_failures(dn, 1);
     assert_eq!(directory.binds(dn), 2, "the owner's login and one guess");
-    Some((directory, reading, dn))
+    (directory, reading, dn)
 }
 
 #[test]
 fn the_right_password_after_150_wrong_ones_logs_in_only_from_elsewhere_until_a_flush() {
-    let Some((directory, reading, dn)) = after_guesses("stopped") else { return };
+    let (directory, reading, dn) = after_guesses("stopped");
     let front = reading.proxy.endpoint();
     assert_eq!(login_from(OWNER, &front, dn, "typing-error"), 49);
     directory.assert_failures(dn, 2);
@@ -45,7 +45,7 @@ fn the_right_password_after_150_wrong_ones_logs_in_only_from_elsewhere_until_a_f
 
 #[test]
 fn a_change_of_the_password_at_the_directory_ends_the_stop() {
-    let Some((directory, reading, dn)) = after_guesses("stopped-changed") else { return };
+    let (directory, reading, dn) = after_guesses("stopped-changed");
     reset(directory, dn, "new");
     sleep(SETTLED);
     assert_eq!(try_twice(GUESSER, &reading.proxy.endpoint(), dn, "new"), 0);

@@ -45,10 +45,10 @@ pub(crate) struct Quirks {
 }
 
 /// The directory, and a proxy in front of it that its tests share.
-pub(crate) fn setting() -> Option<(&'static dyn TestDirectory, &'static Proxy)> {
+pub(crate) fn setting() -> (&'static dyn TestDirectory, &'static Proxy) {
     static PROXY: OnceLock<Proxy> = OnceLock::new();
-    let directory = crate::directory()?;
-    Some((directory, PROXY.get_or_init(|| Configuration::in_front_of(&directory.endpoint()).start())))
+    let directory = crate::directory();
+    (directory, PROXY.get_or_init(|| Configuration::in_front_of(&directory.endpoint()).start()))
 }
 
 pub(crate) fn endpoints(server: &dyn Served) -> [(&'static str, bindproxy_tests::ldap::Endpoint); 3] {
@@ -58,7 +58,7 @@ pub(crate) fn endpoints(server: &dyn Served) -> [(&'static str, bindproxy_tests:
 /// What fails here says nothing about the proxy: the directory does not count and lock as the other suites assume.
 #[test]
 fn the_directory_counts_and_locks() {
-    let Some((directory, _)) = setting() else { return };
+    let (directory, _) = setting();
     for (user, endpoint) in endpoints(directory) {
         let dn = directory.add_user(user, "right");
         let mut connection = endpoint.connect();
@@ -80,7 +80,7 @@ fn the_directory_counts_and_locks() {
 #[test]
 fn the_mark_of_a_health_check_does_not_change_the_answer() {
     const ATTRIBUTE: &str = "supportedControl";
-    let Some((directory, _)) = setting() else { return };
+    let (directory, _) = setting();
     let mut connection = directory.endpoint().connect();
     let mut answer = |check: &[u8]| -> Vec<Vec<u8>> {
         connection.send(check);

@@ -7,7 +7,7 @@ use super::settled::start;
 #[test]
 fn a_bind_as_any_entry_leaves_the_soft_lockout_on() {
     let policy = ("lockoutPolicy", "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0");
-    let Some((directory, reading)) = start(&[("softLockout", "reserve: 1"), policy]) else { return };
+    let (directory, reading) = start(&[("softLockout", "reserve: 1"), policy]);
     let (front, dn) = (reading.proxy.endpoint(), directory.add_user("beside-entries", "right"));
     let schema = directory.admin().values("", "subschemaSubentry").remove(0);
     let (_, parent) = dn.split_once(',').unwrap();

@@ -19,7 +19,7 @@ pub(crate) struct State<'a> {
 }
 
 pub(crate) fn ends_at_once(state: &State<'_>) {
-    let Some((directory, proxy)) = setting() else { return };
+    let (directory, proxy) = setting();
     let front = proxy.endpoint();
     let (code, text) = state.answer;
     let dn = directory.add_user(state.user, "right");
@@ -38,7 +38,7 @@ pub(crate) fn ends_at_once(state: &State<'_>) {
 
 #[test]
 fn the_right_password_works_at_once_after_an_unlock() {
-    let Some((directory, proxy)) = setting() else { return };
+    let (directory, proxy) = setting();
     let (code, text) = QUIRKS.locked;
     let dn = directory.add_user("locked", "right");
     directory.lock(&dn);
@@ -53,20 +53,20 @@ fn the_right_password_works_at_once_after_an_unlock() {
 /// An unknown name is answered as a wrong password is: remembered, and harmless.
 #[test]
 fn the_refusal_of_an_unknown_name_is_remembered() {
-    let Some((directory, proxy)) = setting() else { return };
+    let (directory, proxy) = setting();
     cached(directory, &proxy.endpoint(), QUIRKS.nobody, "guess");
 }
 
 #[test]
 fn an_empty_name_with_a_password_is_answered_as_directly() {
-    let Some((directory, proxy)) = setting() else { return };
+    let (directory, proxy) = setting();
     assert_eq!(login(&proxy.endpoint(), "", "guess"), login(&directory.endpoint(), "", "guess"));
 }
 
 /// With an unknown critical control the directory must refuse the operation itself, whatever is known about the password.
 #[test]
 fn the_refusal_of_an_unknown_critical_control_is_not_remembered() {
-    let Some((directory, proxy)) = setting() else { return };
+    let (directory, proxy) = setting();
     let dn = directory.add_user("critical", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "wrong"), 49);
     for password in ["wrong", "right", "wrong"] {
@@ -84,7 +84,7 @@ fn the_refusal_of_an_unknown_critical_control_is_not_remembered() {
 /// PHP binds with version 2 unless told otherwise; its stale passwords count once as well.
 #[test]
 fn a_bind_of_version_2_does_not_keep_the_right_password_out() {
-    let Some((directory, proxy)) = setting() else { return };
+    let (directory, proxy) = setting();
     let dn = directory.add_user("version-2", "right");
     let bind = |password| proxy.endpoint().connect().ask(&request::bind_version(2, &dn, password)).code();
     assert_eq!(bind("right"), 0);

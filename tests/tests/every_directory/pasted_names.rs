@@ -17,7 +17,7 @@ pub(crate) fn run(proxy: &Proxy, arguments: &[&str]) -> String {
 
 #[test]
 fn every_way_to_write_a_person_finds_her() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    let (directory, reading) = start(&[]);
     let dn = directory.add_user("zobrien", "right");
     let (name, mail): (&[u8], &[u8]) = ("Zoë O'Brien".as_bytes(), b"zoe@corp.example");
     directory.modify(&dn, &[(Change::Replace, "displayName", &[name]), (Change::Replace, "mail", &[mail])]);
@@ -53,7 +53,7 @@ fn every_way_to_write_a_person_finds_her() {
 
 #[test]
 fn a_part_of_a_name_flushes_nobody() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    let (directory, reading) = start(&[]);
     let (proxy, dn) = (&reading.proxy, directory.add_user("joannika", "right"));
     assert_eq!(login(&proxy.endpoint(), &dn, "old"), 49);
     let said = run(proxy, &["explain", "annika"]);
@@ -68,7 +68,7 @@ fn a_part_of_a_name_flushes_nobody() {
 
 #[test]
 fn explain_lists_each_person_of_a_pasted_list() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    let (directory, reading) = start(&[]);
     let [one, other] = ["listed-one", "listed-two"].map(|login| {
         let dn = directory.add_user(login, "right");
         directory.modify(&dn, &[(Change::Replace, "mail", &[format!("{login}@mail.example").as_bytes()])]);
@@ -101,7 +101,7 @@ fn choice(output: &str) -> Vec<&str> {
 #[test]
 fn a_flush_of_several_people_lists_those_with_an_account_and_flushes_nobody() {
     // A failure that expired while the commands run would look as if it had been flushed.
-    let Some((directory, reading)) = start(&[("cache", "firstTTLSeconds: 600")]) else { return };
+    let (directory, reading) = start(&[("cache", "firstTTLSeconds: 600")]);
     let proxy = &reading.proxy;
     let [odile, piet] = [("omarchand", "Odile Marchand"), ("pvroom", "Piet Vroom")].map(|(user, name)| {
         let (dn, mail) = (directory.add_user(user, "right"), format!("{user}@mail.example"));
@@ -149,7 +149,7 @@ fn a_flush_of_several_people_lists_those_with_an_account_and_flushes_nobody() {
 
 #[test]
 fn a_list_without_accounts_names_nobody() {
-    let Some((_directory, reading)) = start(&[]) else { return };
+    let (_directory, reading) = start(&[]);
     let list = "no-such-one@mail.example, no-such-other@mail.example";
     for command in ["explain", "flush"] {
         let (status, output) = outcome(&reading.proxy, &[command, list]);
@@ -160,7 +160,7 @@ fn a_list_without_accounts_names_nobody() {
 
 #[test]
 fn without_a_reader_account_a_list_is_known_by_the_names_that_have_failed() {
-    let Some((directory, proxy)) = super::setting() else { return };
+    let (directory, proxy) = super::setting();
     for user in ["unread-one", "unread-two"] {
         assert_eq!(login(&proxy.endpoint(), &directory.add_user(user, "right"), "old"), 49);
     }
@@ -171,7 +171,7 @@ fn without_a_reader_account_a_list_is_known_by_the_names_that_have_failed() {
 
 #[test]
 fn a_suggested_name_cannot_steer_the_terminal() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    let (directory, reading) = start(&[]);
     let dn = directory.add_user("reversed", "right");
     directory.modify(&dn, &[(Change::Replace, "displayName", &["Eve\u{202e}live\u{2028}ok".as_bytes()])]);
     for command in ["explain", "flush"] {
@@ -186,7 +186,7 @@ fn a_suggested_name_cannot_steer_the_terminal() {
 
 #[test]
 fn an_address_or_a_bind_name_that_nobody_has_gets_a_suggestion_and_no_answer() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    let (directory, reading) = start(&[]);
     let dn = directory.add_user("jberg", "right");
     let mail: &[u8] = b"joann@corp.example";
     directory.modify(&dn, &[(Change::Replace, "displayName", &[b"Joann Berg"]), (Change::Replace, "mail", &[mail])]);

@@ -13,7 +13,7 @@ use crate::QUIRKS;
 
 #[test]
 fn one_sentence_says_why_somebody_cannot_log_in() {
-    let Some((directory, _)) = setting() else { return };
+    let (directory, _) = setting();
     let reader = directory.add_user("people-reader", "reader-password");
     (QUIRKS.let_read)(&reader);
     let sources = [("sources", "[{cidr: 127.0.0.0/8, name: Mail server, hint: 'grep {login} mail.log'}]")];

@@ -44,10 +44,10 @@ pub(crate) struct Settled {
 }
 
 impl Settled {
-    pub(crate) fn shared() -> Option<&'static Self> {
+    pub(crate) fn shared() -> &'static Self {
         static SHARED: OnceLock<Settled> = OnceLock::new();
-        let directory = crate::directory()?;
-        Some(SHARED.get_or_init(|| {
+        let directory = crate::directory();
+        SHARED.get_or_init(|| {
             let reader = directory.add_user("settled-reader", READER_PASSWORD);
             (QUIRKS.let_read)(&reader);
             // OpenLDAP shows that changes can be read only if there was one. Not the reader's: who must change a reset
@@ -58,23 +58,23 @@ impl Settled {
             reset(directory, &users["stale-for-good"], "right-anew");
             std::thread::sleep(SETTLED);
             Self { directory, reader, users }
-        }))
+        })
     }
 }
 
 /// Returns the DN of one of [`USERS`].
 pub(crate) fn account(user: &str) -> &'static str {
-    &Settled::shared().expect("the directory runs").users[user]
+    &Settled::shared().users[user]
 }
 
 /// The directory, and a proxy with these further `sections` that reads its accounts.
-pub(crate) fn start(sections: &[(&str, &str)]) -> Option<(&'static dyn TestDirectory, Reading)> {
-    let Settled { directory, reader, users: _ } = Settled::shared()?;
+pub(crate) fn start(sections: &[(&str, &str)]) -> (&'static dyn TestDirectory, Reading) {
+    let Settled { directory, reader, users: _ } = Settled::shared();
     let sections = [sections, &[("upstreamPolicy", PATIENT)]].concat();
     let reading = Reading::with(*directory, reader, READER_PASSWORD, &sections);
     // Otherwise the first `explain` would have to survey a busy directory within its own three seconds.
     wait::until_true("the survey", PATIENCE * 4, || reading.proxy.log().contains("the state of accounts can"));
-    Some((*directory, reading))
+    (*directory, reading)
 }
 
 pub(crate) fn reset(directory: &dyn TestDirectory, dn: &str, password: &str) {

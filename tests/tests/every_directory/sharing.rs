@@ -27,7 +27,7 @@ fn add_branch(directory: &dyn TestDirectory, name: &str, count: usize) -> String
 /// With proxied authorization, directories refuse exactly these two.
 #[test]
 fn the_administrator_and_anonymous_clients_search_as_they_do_directly() {
-    let Some((directory, _)) = setting() else { return };
+    let (directory, _) = setting();
     let dn = directory.add_user("looked-up", "right");
     let proxy = eager_proxy(&directory.endpoint(), 1);
     let (administrator, password) = QUIRKS.administrator;
@@ -45,7 +45,7 @@ fn the_administrator_and_anonymous_clients_search_as_they_do_directly() {
 
 #[test]
 fn twelve_paged_searches_at_once_are_complete() {
-    let Some((directory, _)) = setting() else { return };
+    let (directory, _) = setting();
     let base = add_branch(directory, "paged", 303);
     let proxy = eager_proxy(&directory.endpoint(), 2);
     let (dn, password) = QUIRKS.administrator;
@@ -67,7 +67,7 @@ fn twelve_paged_searches_at_once_are_complete() {
 
 #[test]
 fn a_cookie_belongs_to_its_client_and_others_page_after_it() {
-    let Some((directory, _)) = setting() else { return };
+    let (directory, _) = setting();
     let base = add_branch(directory, "cookies", 5);
     let proxy = eager_proxy(&directory.endpoint(), 1);
     let (dn, password) = QUIRKS.administrator;

@@ -25,7 +25,7 @@ const GUESSES: usize = 60;
 
 #[test]
 fn sixty_wrong_passwords_at_once_do_not_lock_the_account() {
-    let Some((directory, reading)) = start(&[("softLockout", "reserve: 1"), POLICY]) else { return };
+    let (directory, reading) = start(&[("softLockout", "reserve: 1"), POLICY]);
     let front = reading.proxy.endpoint();
     for (user, is_known) in [("guessed", true), ("guessed-unknown", false)] {
         let dn = account(user);
@@ -58,7 +58,7 @@ fn sixty_wrong_passwords_at_once_do_not_lock_the_account() {
 /// The proxy has never seen the right password, and guesses have used up the attempts.
 #[test]
 fn after_a_flush_the_next_password_is_tried() {
-    let Some((directory, reading)) = start(&[("softLockout", "reserve: 2"), POLICY]) else { return };
+    let (directory, reading) = start(&[("softLockout", "reserve: 2"), POLICY]);
     let dn = account("flushed-owner");
     let front = reading.proxy.endpoint();
     for guess in ["one", "two", "three"] {
@@ -80,7 +80,7 @@ fn after_a_flush_the_next_password_is_tried() {
 /// Devices keep all kinds of old passwords, and try them as often as would lock. An administrator sets a new one.
 #[test]
 fn a_new_password_is_accepted_beside_six_old_devices() {
-    let Some((directory, reading)) = start(&[("softLockout", "reserve: 2"), POLICY]) else { return };
+    let (directory, reading) = start(&[("softLockout", "reserve: 2"), POLICY]);
     let dn = account("six-devices");
     let front = reading.proxy.endpoint();
     let devices = || (0..18).for_each(|attempt| assert_eq!(login(&front, dn, &format!("device-{}", attempt % 6)), 49));
@@ -100,9 +100,7 @@ mod slow {
     /// no guess would meet the later ones.
     #[test]
     fn the_owner_is_let_in_while_others_guess() {
-        let Some((directory, reading)) = start(&[("softLockout", "reserve: 1, extraGuesses: -1"), POLICY]) else {
-            return;
-        };
+        let (directory, reading) = start(&[("softLockout", "reserve: 1, extraGuesses: -1"), POLICY]);
         let dn = account("works");
         let (front, ends) = (reading.proxy.endpoint(), AtomicBool::new(false));
         // Otherwise guesses may use up the attempts before the proxy knows the right password.
@@ -148,7 +146,7 @@ mod slow {
 
     #[test]
     fn five_members_count_as_one() {
-        let Some(Settled { directory, reader, .. }) = Settled::shared() else { return };
+        let Settled { directory, reader, .. } = Settled::shared();
         // The pods have network namespaces of their own, and cannot reach a directory that listens on 127.0.0.1.
         let forwarder = Forwarder::start_at(([0, 0, 0, 0], 0).into(), directory.endpoint().socket_address());
         let files = Scratch::new("members");

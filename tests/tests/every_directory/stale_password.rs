@@ -25,7 +25,7 @@ pub(crate) fn counts_once(directory: &dyn TestDirectory, kind: &str, upstream: &
 
 #[test]
 fn counts_once_over_every_transport_on_both_sides() {
-    let Some((directory, _)) = setting() else { return };
+    let (directory, _) = setting();
     for (kind, upstream) in endpoints(directory) {
         counts_once(directory, kind, &upstream);
     }
@@ -59,7 +59,7 @@ fn is_changed(directory: &dyn TestDirectory, front: &Endpoint, dn: &str) {
 
 #[test]
 fn a_password_changed_at_the_server_is_accepted_at_once() {
-    let Some((directory, proxy)) = setting() else { return };
+    let (directory, proxy) = setting();
     let dn = directory.add_user("changed-at-server", OLD);
     assert_eq!(login(&proxy.endpoint(), &dn, OLD), 0);
     change_at_the_server(directory, &dn);
@@ -69,7 +69,7 @@ fn a_password_changed_at_the_server_is_accepted_at_once() {
 /// Nobody tells the proxy. The old password's failure does: it was the last good one.
 #[test]
 fn a_new_password_that_had_failed_is_accepted_once_the_old_one_fails() {
-    let Some((directory, proxy)) = setting() else { return };
+    let (directory, proxy) = setting();
     let dn = too_early(directory, &proxy.endpoint(), "changed-behind");
     change_at_the_server(directory, &dn);
     assert_eq!(login(&proxy.endpoint(), &dn, OLD), 49);
@@ -79,7 +79,7 @@ fn a_new_password_that_had_failed_is_accepted_once_the_old_one_fails() {
 /// Over TLS on both sides, without which some directories change no password.
 #[test]
 fn a_password_changed_through_the_proxy_is_accepted_at_once() {
-    let Some((directory, _)) = setting() else { return };
+    let (directory, _) = setting();
     let proxy = Configuration::in_front_of(&directory.ldaps()).start();
     let front = proxy.ldaps();
     let own = (QUIRKS.password_changes)("", OLD, NEW).len();

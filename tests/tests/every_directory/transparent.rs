@@ -18,7 +18,7 @@ pub(crate) fn bind_scene(name: &str, operation: Vec<u8>, controls: Vec<Vec<u8>>)
 
 #[test]
 fn answers_to_binds_pass_unchanged() {
-    let Some((directory, proxy)) = setting() else { return };
+    let (directory, proxy) = setting();
     let [right, wrong, wrong_with_policy, empty] =
         ["t-right", "t-wrong", "t-wrong-policy", "t-empty"].map(|user| directory.add_user(user, "right"));
     let policy = || vec![request::control(PASSWORD_POLICY, false, None)];
@@ -47,7 +47,7 @@ fn answers_to_binds_pass_unchanged() {
 
 #[test]
 fn answers_to_other_operations_pass_unchanged() {
-    let Some((directory, proxy)) = setting() else { return };
+    let (directory, proxy) = setting();
     let dn = directory.add_user("t-subject", "right");
     let (name, password) = QUIRKS.administrator;
     let all = || request::present("objectClass");

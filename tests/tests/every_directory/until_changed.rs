@@ -14,7 +14,7 @@ use crate::QUIRKS;
 /// With the default TTLs, the proxy would refuse the new password for 15 minutes.
 #[test]
 fn a_password_that_was_wrong_before_is_accepted_after_a_change_elsewhere() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    let (directory, reading) = start(&[]);
     let dn = account("changed-elsewhere");
     let front = reading.proxy.endpoint();
     assert_eq!(login(&front, dn, "new"), 49);
@@ -33,7 +33,7 @@ fn a_password_that_was_wrong_before_is_accepted_after_a_change_elsewhere() {
 /// The accounts are read on the connection that carries the bind. The client must never act as the reader account.
 #[test]
 fn no_client_inherits_the_login_of_the_reader_account() {
-    let Some((_, reading)) = start(&[]) else { return };
+    let (_, reading) = start(&[]);
     let dn = account("not-the-reader");
     let mut client = reading.proxy.endpoint().connect();
     for pause in [Duration::ZERO, Duration::ZERO, SETTLED] {
@@ -59,7 +59,7 @@ fn is_somebody(client: &mut Connection, dn: &str) -> bool {
 /// OpenLDAP gives the right password of a locked account the answer of a wrong one.
 #[test]
 fn a_right_password_is_accepted_after_an_administrator_unlocks_the_account() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    let (directory, reading) = start(&[]);
     let front = reading.proxy.endpoint();
     let accounts = ["unlocked", "unlocked-again"].map(account);
     assert_eq!(login(&front, accounts[1], "right"), 0);
@@ -75,7 +75,7 @@ fn a_right_password_is_accepted_after_an_administrator_unlocks_the_account() {
 
 #[test]
 fn a_login_with_the_last_good_password_reads_nothing() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    let (directory, reading) = start(&[]);
     let dn = directory.add_user("logs-in-often", "right");
     let front = reading.proxy.endpoint();
     assert_eq!(login(&front, &dn, "right"), 0);
@@ -92,7 +92,7 @@ mod slow {
     #[test]
     fn a_stale_device_costs_one_failure_for_good() {
         let cache = ("cache", "ttlSeconds: 1, maxTTLSeconds: 1, firstTTLSeconds: 1");
-        let Some((directory, reading)) = start(&[cache]) else { return };
+        let (directory, reading) = start(&[cache]);
         let dn = account("stale-for-good");
         let front = reading.proxy.endpoint();
         assert_eq!(login(&front, dn, "stale"), 49);

@@ -48,7 +48,7 @@ fn assert_check(proxy: &Proxy, expected: i32, sign: &str, remedy: &str) {
 #[test]
 fn a_slapd_that_refuses_clear_text_is_reported_until_the_upstream_has_tls() {
     for global in ["security simple_bind=128", "security ssf=128"] {
-        let Some(slapd) = Slapd::start(&Settings { global, ..Settings::default() }) else { return };
+        let slapd = Slapd::start(&Settings { global, ..Settings::default() });
         let (name, password) = (bindproxy_tests::slapd::ADMIN, bindproxy_tests::slapd::ADMIN_PASSWORD);
         let proxy = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", PATIENT).start();
         assert_check(&proxy, 1, "FAIL", USE_TLS);

@@ -1,16 +1,16 @@
-//! Scenario 12: every directory is down for a while (5 minutes with `BINDPROXY_E2E_FULL=1`).
+//! Scenario 12: every directory is down for a while (5 minutes in `make e2e-full`).
 
 use std::time::Duration;
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Clients, Outcome, login};
+use bindproxy_tests::kubernetes::extent::lasting;
 use bindproxy_tests::kubernetes::{Pod, Upstream, figures, with_namespace};
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait::Stopwatch;
 
 fn outage() -> Duration {
-    let full = std::env::var_os("BINDPROXY_E2E_FULL").is_some_and(|value| value == "1");
-    Duration::from_secs(if full { 300 } else { 10 })
+    lasting(Duration::from_secs(10), Duration::from_secs(300))
 }
 
 /// Clients hear 52 and never 49, but what is known to be wrong is refused all the same. The pods stay in their Service, and

@@ -48,9 +48,9 @@ spec:
 "#;
 
 #[test]
+#[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn slapd_scales_from_two_to_four_to_one_and_no_login_fails() {
     with_namespace("discovery", |namespace| {
-        let Some(_) = namespace.cluster().own_or_skip(namespace.test()) else { return };
         let spec = format!(
             "replicas: 1\nupstreams: [{{name: slapd, discover: {{addresses: slapd.{}.svc.cluster.local}}, port: 1389, \
              tls: {{mode: Disabled}}, insecureAllowCleartext: true}}]",

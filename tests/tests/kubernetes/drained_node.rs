@@ -22,15 +22,12 @@ const SECONDS: u32 = 150;
 /// The budget lets one pod go at a time, each is replaced on the other node, clients notice nothing; and pods spread again
 /// once the node is back.
 #[test]
+#[cfg_attr(lacks = "second_node", ignore = "needs two nodes")]
 fn a_drained_node_gives_its_pods_away_one_by_one() {
     with_namespace("drain", |namespace| {
         let cluster = namespace.cluster();
         let nodes: Api<Node> = Api::all(cluster.client());
         let nodes = cluster.ask(nodes.list(&ListParams::default())).expect("list nodes").items.len();
-        if nodes < 2 {
-            println!("the drained node is left out: there is one node only");
-            return;
-        }
         let directory = Upstream::shared();
         let proxies = namespace.bind_proxy(NAME, &format!("replicas: 4\nupstreams: [{}]", directory.clear("dc1")));
         proxies.ready();

@@ -30,7 +30,7 @@ const PERSON: &str = "soak-Perihelion";
 #[test]
 fn pods_that_die_at_random_change_nothing_for_clients() {
     with_namespace("soak", |namespace| {
-        let own = namespace.cluster().own_or_skip("killing processes in the soak").is_some();
+        let own = namespace.cluster().is_own();
         let directory = Upstream::shared();
         let slapd = &directory.slapd;
         let proxies = namespace.bind_proxy(

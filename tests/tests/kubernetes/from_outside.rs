@@ -25,11 +25,9 @@ const LDAP: u16 = 389;
 const BALANCED: u16 = 1389;
 
 #[test]
+#[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn a_node_port_keeps_or_hides_the_client_address_by_its_traffic_policy() {
     with_namespace("node-port", |namespace| {
-        if cluster().own_or_skip("the port of a node").is_none() {
-            return;
-        }
         let directory = Upstream::shared();
         let proxies = namespace.bind_proxy(
             "corp",
@@ -74,11 +72,9 @@ fn a_node_port_keeps_or_hides_the_client_address_by_its_traffic_policy() {
 }
 
 #[test]
+#[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn a_load_balancer_keeps_or_hides_the_client_address_by_its_traffic_policy() {
     with_namespace("load-balancer", |namespace| {
-        if cluster().own_or_skip("a load balancer").is_none() {
-            return;
-        }
         let directory = Upstream::shared();
         let proxies = namespace.bind_proxy(
             "corp",

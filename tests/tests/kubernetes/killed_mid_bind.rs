@@ -9,7 +9,7 @@ use rustix::process::Signal;
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{LDAP_PORT, Outcome, login};
-use bindproxy_tests::kubernetes::{Pod, cluster, figures, upstream, with_namespace};
+use bindproxy_tests::kubernetes::{Pod, figures, upstream, with_namespace};
 use bindproxy_tests::wait::{self, Stopwatch};
 
 const ALICE: &str = "uid=alice,ou=people,dc=example,dc=org";
@@ -27,10 +27,9 @@ fn no_client_hangs_when_its_pod_is_deleted_by_force() {
 
 /// A crash. The client's connection is reset, and the container starts again in the same pod.
 #[test]
+#[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn killed() {
-    if cluster().own_or_skip("killed_mid_bind::killed").is_some() {
-        a_pod_ends("killed", |outcome| outcome == Outcome::Ended, |pod| pod.signal(Signal::KILL));
-    }
+    a_pod_ends("killed", |outcome| outcome == Outcome::Ended, |pod| pod.signal(Signal::KILL));
 }
 
 fn device(number: usize) -> String {

@@ -8,11 +8,9 @@ use bindproxy_tests::kubernetes::{Pod, Upstream, figures, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
 
 #[test]
+#[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn a_partition_is_reported_and_replaces_no_pod() {
     with_namespace("partition", |namespace| {
-        if namespace.cluster().own_or_skip("the partition").is_none() {
-            return;
-        }
         let directory = Upstream::shared();
         let proxies = namespace.three_connected(directory);
         let (pods, before) = (proxies.pods(), proxies.incarnations());

@@ -4,17 +4,32 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
-use bindproxy_tests::kubernetes::{Proxies, Upstream, cluster, extent, released, with_namespace};
+use bindproxy_tests::kubernetes::{Proxies, Upstream, released, with_namespace};
 use bindproxy_tests::releases::{self, Release};
 
 const REPOSITORY: &str = "localhost/bindproxy";
 
 #[test]
+#[cfg_attr(
+    any(lacks = "history", lacks = "own_cluster"),
+    ignore = "needs the history of git and a cluster that was started here"
+)]
 fn a_pinned_release_becomes_ready_serves_and_loads_changes() {
-    if cluster().own_or_skip("the images of earlier releases").is_none() {
-        return;
-    }
-    with_namespace("pinned", |namespace| {
+    assert_each_serves("pinned", &[releases::all()[0], releases::previous()]);
+}
+
+#[test]
+#[cfg_attr(
+    any(not(e2e_full), lacks = "history", lacks = "own_cluster"),
+    ignore = "takes minutes, and needs the history of git and a cluster that was started here: make e2e-full"
+)]
+fn the_releases_between_the_first_and_the_previous_one_can_be_pinned_too() {
+    let all = releases::all();
+    assert_each_serves("pinned-between", &all[1..all.len() - 1]);
+}
+
+fn assert_each_serves(test: &str, pinned: &[Release]) {
+    with_namespace(test, |namespace| {
         let directory = Upstream::shared();
         let start = |release: Release| {
             released::load_proxy(release);
@@ -22,12 +37,7 @@ fn a_pinned_release_becomes_ready_serves_and_loads_changes() {
             let spec = format!("replicas: 2\nimage: {image}\nupstreams: [{}]", directory.clear("dc1"));
             namespace.bind_proxy(&format!("corp-{release}"), &spec)
         };
-        let mut pinned = releases::all();
-        if !extent::full() {
-            pinned.truncate(1);
-            pinned.extend(releases::previous());
-        }
-        for proxies in pinned.into_iter().map(start).collect::<Vec<_>>() {
+        for proxies in pinned.iter().copied().map(start).collect::<Vec<_>>() {
             proxies.ready();
             let (pods, hash) = (proxies.incarnations(), applied_hash(&proxies));
             assert!(pods.iter().all(|(_, _, restarts)| *restarts == 0), "{pods:?}");

@@ -49,7 +49,7 @@ fn a_rolling_update_under_load_fails_no_login_and_forgets_no_failure() {
         storm.until(50);
 
         let listener = "listeners: [{name: clear, port: 389}, {name: further, port: 1389}]";
-        if cluster().own_or_skip("another image in rolling_update").is_some() {
+        if cluster().is_own() {
             cluster().tag_proxy_image(TAG);
             proxies.patch(&format!("spec: {{image: {{tag: {TAG}}}, {listener}}}"));
         } else {

@@ -19,11 +19,9 @@ const SIDECAR: &str = "bindproxy";
 const INJECT: &str = "bindproxy.io/inject";
 
 #[test]
+#[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn the_snippet_of_the_documentation_serves_a_pod_and_a_job() {
     with_namespace("sidecar-snippet", |namespace| {
-        if cluster().own_or_skip("the sidecar of the documentation").is_none() {
-            return;
-        }
         namespace.apply(&configuration("bindproxy-sidecar", Upstream::shared()));
         starts_first_ends_last_and_holds_no_job(namespace, &|app| with_snippet(app));
         an_app_does_not_start_before_its_proxy(namespace, &|app| with_snippet(app));
@@ -31,11 +29,13 @@ fn the_snippet_of_the_documentation_serves_a_pod_and_a_job() {
 }
 
 #[test]
+#[cfg_attr(
+    any(lacks = "own_cluster", lacks = "injection"),
+    ignore = "needs a cluster that was started here and can inject sidecars"
+)]
 fn the_policy_of_the_chart_injects_it_into_pods_that_ask() {
     with_namespace("sidecar-injection", |namespace| {
-        let what = "the sidecar that is injected";
-        let Some(version) = cluster().own_or_skip(what).and_then(|_| injection::version_or_skip(what)) else { return };
-        let policy = Policy::of(namespace, version);
+        let policy = Policy::of(namespace, injection::version().expect("a cluster that injects"));
         namespace.apply(&configuration("bindproxy-sidecar", Upstream::shared()));
         policy.until_it_holds(namespace);
         starts_first_ends_last_and_holds_no_job(namespace, &|app| asking(app, None));
@@ -51,11 +51,9 @@ fn the_policy_of_the_chart_injects_it_into_pods_that_ask() {
 
 /// This is why the manual advises a BindProxy. slapd locks at the third failure, and only two pods run at a time.
 #[test]
+#[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn each_new_pod_tries_an_old_password_again_until_the_account_is_locked() {
     with_namespace("sidecar-pods", |namespace| {
-        if cluster().own_or_skip("sidecars in several pods").is_none() {
-            return;
-        }
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("sidecar-pods", "right");
         namespace.apply(&configuration("bindproxy-sidecar", directory));

@@ -54,7 +54,7 @@ pub(crate) fn settings() -> Settings {
 /// Starts a directory whose failures and locks outlast the run, so that its speed does not change who locks, or how often.
 pub(crate) fn start(accounts: usize) -> Slapd {
     let entries = (0..accounts).map(|number| Person(number).entry()).collect();
-    let slapd = Slapd::start(&Settings { entries, ..settings() }).expect("slapd is installed");
+    let slapd = Slapd::start(&Settings { entries, ..settings() });
     for (attribute, value) in [
         ("pwdMaxFailure", THRESHOLD.to_string().as_str()),
         ("pwdFailureCountInterval", "3600"),

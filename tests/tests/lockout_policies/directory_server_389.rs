@@ -25,8 +25,8 @@ struct Setting {
 }
 
 impl Setting {
-    fn new(reader: &str) -> Option<Self> {
-        let (server, turn) = (DirectoryServer389::shared()?, TURN_AT_389.lock());
+    fn new(reader: &str) -> Self {
+        let (server, turn) = (DirectoryServer389::shared(), TURN_AT_389.lock());
         let policy = [
             ("passwordLockout", "on"),
             ("passwordMaxFailure", "3"),
@@ -39,7 +39,7 @@ impl Setting {
         let setting = Self { server, reader: server.add_user(reader, PASSWORD), added: Vec::new(), _turn: turn };
         setting.add_rule(PEOPLE, &grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&setting.reader)));
         setting.add_rule("cn=config", &grant::configuration_rule(&setting.reader));
-        Some(setting)
+        setting
     }
 
     fn add_rule(&self, dn: &str, rule: &str) {
@@ -78,7 +78,7 @@ impl Drop for Setting {
 
 #[test]
 fn a_new_password_ends_a_lock_although_its_time_stays() {
-    let Some(setting) = Setting::new("lock-reader") else { return };
+    let setting = Setting::new("lock-reader");
     let (server, reading) = (setting.server, setting.proxy());
     let dn = server.add_user("helped", "former");
     server.lock(&dn);
@@ -95,7 +95,7 @@ fn a_new_password_ends_a_lock_although_its_time_stays() {
 #[test]
 fn only_the_first_failure_sets_the_end_of_the_window() {
     const FAR: &[u8] = b"20990101000000Z";
-    let Some(setting) = Setting::new("window-reader") else { return };
+    let setting = Setting::new("window-reader");
     let (server, dn) = (setting.server, setting.server.add_user("dated", "right"));
     let is_set_by = |failure| {
         server.modify(&dn, &[(Change::Replace, "retryCountResetTime", &[FAR])]);
@@ -108,7 +108,7 @@ fn only_the_first_failure_sets_the_end_of_the_window() {
 
 #[test]
 fn a_local_policy_has_its_own_threshold_and_tracking() {
-    let Some(mut setting) = Setting::new("local-reader") else { return };
+    let mut setting = Setting::new("local-reader");
     let server = setting.server;
     server.modify(&server.add_user("tracked", "former"), &[(Change::Replace, "userPassword", &[b"present"])]);
     front::replace(&mut server.admin(), "cn=config", &[("passwordLockout", "off")]);
@@ -135,7 +135,7 @@ fn a_local_policy_has_its_own_threshold_and_tracking() {
 
 #[test]
 fn a_guesser_is_stopped_for_the_lock_time_of_a_local_policy() {
-    let Some(mut setting) = Setting::new("stop-reader") else { return };
+    let mut setting = Setting::new("stop-reader");
     let brief = [
         ("passwordLockout", "on"),
         ("passwordMaxFailure", "5"),
@@ -150,7 +150,7 @@ fn a_guesser_is_stopped_for_the_lock_time_of_a_local_policy() {
 
 #[test]
 fn what_is_hidden_for_one_account_is_not_taken_for_absent() {
-    let Some(mut setting) = Setting::new("partial-reader") else { return };
+    let mut setting = Setting::new("partial-reader");
     let server = setting.server;
     for (attribute, gap) in [
         ("passwordRetryCount", "HiddenCounter"),
@@ -172,7 +172,7 @@ fn what_is_hidden_for_one_account_is_not_taken_for_absent() {
 
 #[test]
 fn an_account_as_dsidm_makes_it_is_read() {
-    let Some(mut setting) = Setting::new("class-reader") else { return };
+    let mut setting = Setting::new("class-reader");
     let base = "ou=staff,dc=example,dc=org";
     let (dn, mut admin) = (format!("uid=modern,{base}"), setting.server.admin());
     let reader = setting.server.add_user("staff-reader", PASSWORD);

@@ -11,7 +11,7 @@ use crate::{PASSWORD, SOFT_LOCKOUT, add_account};
 
 #[test]
 fn a_server_that_has_not_answered_yet_is_pending_and_not_unprotected() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let reader = slapd.add_user("reader", PASSWORD);
     add_account(&slapd);
     slapd.process().freeze();
@@ -34,7 +34,7 @@ fn a_server_that_has_not_answered_yet_is_pending_and_not_unprotected() {
 
 #[test]
 fn a_mistyped_base_is_not_blamed_on_access_rules_alone() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     add_account(&slapd);
     let check_with = |unit: &str| {
         let bases = format!("baseDNs: ['ou={unit},dc=example,dc=org']");

@@ -69,7 +69,7 @@ fn expect(directory: &dyn TestDirectory, reader: &str, password: &str, expected:
 #[test]
 fn check_predicts_lockouts_from_the_policy_of_openldap() {
     const POLICY: &str = "cn=default,ou=policies,dc=example,dc=org";
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     add_account(&slapd);
     for (failures, window, expected) in POLICIES {
         let attributes = [
@@ -81,13 +81,13 @@ fn check_predicts_lockouts_from_the_policy_of_openldap() {
         expect(&slapd, "", "", expected);
     }
     let access = vec![format!("to dn.base={POLICY} by * none"), "to * by * read".to_owned()];
-    let Some(closed) = Slapd::start(&Settings { access, ..Settings::default() }) else { return };
+    let closed = Slapd::start(&Settings { access, ..Settings::default() });
     expect(&closed, "", "", UNREADABLE);
 }
 
 #[test]
 fn check_predicts_lockouts_from_the_policy_of_389_ds() {
-    let Some(directory) = DirectoryServer389::shared() else { return };
+    let directory = DirectoryServer389::shared();
     let _turn = TURN_AT_389.lock();
     add_account(directory);
     for (failures, window, expected) in POLICIES {
@@ -108,7 +108,7 @@ fn check_predicts_lockouts_from_the_policy_of_389_ds() {
 
 #[test]
 fn check_predicts_lockouts_from_the_policy_of_samba() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let _turn = TURN_AT_SAMBA.lock();
     for (failures, window, expected) in POLICIES {
         let interval = format!("-{}", u64::from(window) * 10_000_000);

@@ -14,14 +14,14 @@ const DEFAULT: &str = "cn=default,ou=policies,dc=example,dc=org";
 const OPEN: &str = "to * by * read";
 
 /// Starts a server whose default policy locks after 9 failures.
-fn start(settings: &Settings) -> Option<(Slapd, String)> {
-    let slapd = Slapd::start(settings)?;
+fn start(settings: &Settings) -> (Slapd, String) {
+    let slapd = Slapd::start(settings);
     front::replace(&mut slapd.admin(), DEFAULT, &[("pwdMaxFailure", "9"), ("pwdMustChange", "FALSE")]);
     let reader = slapd.add_user("reader", PASSWORD);
-    Some((slapd, reader))
+    (slapd, reader)
 }
 
-fn with_rule(rule: &str) -> Option<(Slapd, String)> {
+fn with_rule(rule: &str) -> (Slapd, String) {
     start(&Settings { access: vec![rule.to_owned(), OPEN.to_owned()], ..Settings::default() })
 }
 
@@ -41,9 +41,7 @@ fn one_hidden_attribute_fails_the_check_and_is_never_called_safe() {
         ("pwdAccountLockedTime", "compare", "HiddenLock", "hides whether an account is locked"),
         ("pwdChangedTime", "none", "HiddenChange", "hides when the password"),
     ] {
-        let Some((slapd, reader)) = with_rule(&format!("to attrs={attribute} by self read by * {right}")) else {
-            return;
-        };
+        let (slapd, reader) = with_rule(&format!("to attrs={attribute} by self read by * {right}"));
         let dn = slapd.add_user("alice", "right");
         assert_eq!(login(&slapd.endpoint(), &dn, "wrong"), 49);
         let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
@@ -61,6 +59,7 @@ fn one_hidden_attribute_fails_the_check_and_is_never_called_safe() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_access_rule_of_each_release_protects_and_passes_the_check() {
     for release in releases::since("a7f345f") {
         let manual = release.files_in("docs").into_iter().filter(|page| page.ends_with(".md"));
@@ -73,7 +72,7 @@ fn the_access_rule_of_each_release_protects_and_passes_the_check() {
         let rule = format!("{attributes} by dn.exact={} read by * break", Slapd::dn("reader"));
         let access = vec![rule, "to * by anonymous auth by * none".to_owned()];
         let global = "access to dn.base=\"\" by * read";
-        let Some((slapd, reader)) = start(&Settings { access, global, ..Settings::default() }) else { return };
+        let (slapd, reader) = start(&Settings { access, global, ..Settings::default() });
         let strict = add_under(&slapd, "four", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "4")]);
         let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
         assert_eq!(reading.safety()["reason"], "Safe", "{release}");
@@ -94,7 +93,7 @@ fn the_access_rule_of_each_release_protects_and_passes_the_check() {
 fn hidden_names_of_policies_fail_the_check_beside_a_policy_that_cannot_be_read() {
     let hidden = ["to attrs=pwdPolicySubentry by * none", "to filter=(sn=closed) attrs=pwdLockout by * search", OPEN];
     let settings = Settings { access: hidden.map(str::to_owned).to_vec(), ..Settings::default() };
-    let Some((slapd, reader)) = start(&settings) else { return };
+    let (slapd, reader) = start(&settings);
     add_under(&slapd, "closed", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "2")]);
     let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     assert_eq!(reading.safety()["gap"], "HiddenPolicy");
@@ -104,7 +103,7 @@ fn hidden_names_of_policies_fail_the_check_beside_a_policy_that_cannot_be_read()
 #[test]
 fn an_account_that_alone_is_hidden_is_found_when_it_is_read_and_other_entries_change_nothing() {
     let only = "to filter=(|(uid=secret)(!(uid=*))) attrs=pwdFailureTime by * none";
-    let Some((slapd, reader)) = with_rule(only) else { return };
+    let (slapd, reader) = with_rule(only);
     let alice = slapd.add_user("alice", "right");
     add_under(&slapd, "same", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "9")]);
     let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
@@ -133,7 +132,7 @@ fn an_account_that_alone_is_hidden_is_found_when_it_is_read_and_other_entries_ch
 
 #[test]
 fn each_account_has_the_budget_of_its_own_policy() {
-    let Some((slapd, reader)) = start(&Settings::default()) else { return };
+    let (slapd, reader) = start(&Settings::default());
     let [four, seven, never] = [("four", "TRUE", "4"), ("seven", "TRUE", "7"), ("never", "FALSE", "3")]
         .map(|(name, locks, most)| add_under(&slapd, name, &[("pwdLockout", locks), ("pwdMaxFailure", most)]));
     let usual = slapd.add_user("usual", "right");
@@ -158,7 +157,7 @@ fn each_account_has_the_budget_of_its_own_policy() {
 #[test]
 fn the_default_policy_is_read_from_a_configuration_that_shows_it() {
     let global = "database config\naccess to * by users read";
-    let Some((slapd, reader)) = start(&Settings { global, ..Settings::default() }) else { return };
+    let (slapd, reader) = start(&Settings { global, ..Settings::default() });
     add_under(&slapd, "four", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "4")]);
     let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     assert_eq!(reading.explain(&slapd.add_user("usual", "right"))["account"]["maxFailures"], 9);
@@ -168,7 +167,7 @@ fn the_default_policy_is_read_from_a_configuration_that_shows_it() {
 fn a_policy_that_an_account_names_and_hides_is_not_covered_by_a_written_one() {
     let closed = "to dn.base=cn=closed,ou=policies,dc=example,dc=org";
     for rule in [format!("{closed} by * none"), format!("{closed} attrs=pwdLockout by * search")] {
-        let Some((slapd, reader)) = with_rule(&rule) else { return };
+        let (slapd, reader) = with_rule(&rule);
         add_under(&slapd, "closed", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "2")]);
         let written = ("lockoutPolicy", "maxFailures: 9, windowSeconds: 0, lockoutSeconds: 0");
         let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT, written]);
@@ -180,7 +179,7 @@ fn a_policy_that_an_account_names_and_hides_is_not_covered_by_a_written_one() {
 #[test]
 fn a_reduced_reserve_is_reported_by_check_log_and_status() {
     const TOLD: &str = "softLockout.reserve shrinks from 2 to 1";
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let reader = slapd.add_user("reader", PASSWORD);
     slapd.add_user("alice", "right");
     let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
@@ -194,7 +193,7 @@ fn a_reduced_reserve_is_reported_by_check_log_and_status() {
 
 #[test]
 fn explain_agrees_with_slapd_about_the_right_password() {
-    let Some((slapd, reader)) = start(&Settings::default()) else { return };
+    let (slapd, reader) = start(&Settings::default());
     let reading = Reading::with(&slapd, &reader, PASSWORD, &[PATIENT]);
     let (past, future) = ("20200101000000Z", "20990101000000Z");
     for (number, (attribute, time, obstacle)) in [
@@ -219,7 +218,7 @@ fn explain_agrees_with_slapd_about_the_right_password() {
 /// Without `ppolicy_use_lockout`, slapd refuses a locked account like a wrong password.
 #[test]
 fn a_reader_account_that_was_right_is_tried_again_when_a_lock_would_have_ended() {
-    let Some((slapd, reader)) = start(&Settings::default()) else { return };
+    let (slapd, reader) = start(&Settings::default());
     let brief = [("pwdMaxFailure", "3"), ("pwdLockoutDuration", "2"), ("pwdFailureCountInterval", "2")];
     front::replace(&mut slapd.admin(), DEFAULT, &brief);
     let dn = slapd.add_user("alice", "right");

@@ -15,10 +15,10 @@ use crate::{PASSWORD, PATIENT, SOFT_LOCKOUT, TURN_AT_SAMBA};
 
 const HOUR: &str = "-36000000000";
 
-fn with_threshold(threshold: &str) -> Option<(&'static Samba, MutexGuard<'static, ()>)> {
-    let (samba, turn) = (Samba::shared()?, TURN_AT_SAMBA.lock());
+fn with_threshold(threshold: &str) -> (&'static Samba, MutexGuard<'static, ()>) {
+    let (samba, turn) = (Samba::shared(), TURN_AT_SAMBA.lock());
     front::replace(&mut samba.admin(), DOMAIN, &[("lockoutThreshold", threshold), ("lockOutObservationWindow", HOUR)]);
-    Some((samba, turn))
+    (samba, turn)
 }
 
 /// Deletes an entry that other tests must not find.
@@ -32,7 +32,7 @@ impl Drop for Added {
 
 #[test]
 fn a_fine_grained_policy_is_kept_or_said_to_be_hidden() {
-    let Some((samba, _turn)) = with_threshold("0") else { return };
+    let (samba, _turn) = with_threshold("0");
     let (reader, dn) = (samba.add_user("pso-reader", PASSWORD), samba.add_user("under-pso", "right"));
     let policy = Added(samba, format!("CN=five,CN=Password Settings Container,CN=System,{DOMAIN}"));
     let settings = [
@@ -76,7 +76,7 @@ fn a_fine_grained_policy_is_kept_or_said_to_be_hidden() {
 #[test]
 fn failures_outlast_a_lock_that_is_shorter_than_the_window() {
     const SECOND: &str = "-10000000";
-    let Some((samba, _turn)) = with_threshold("2") else { return };
+    let (samba, _turn) = with_threshold("2");
     let (dn, usual) = (samba.add_user("locked-twice", "right"), samba.admin().values(DOMAIN, "lockoutDuration"));
     front::replace(&mut samba.admin(), DOMAIN, &[("lockoutDuration", SECOND)]);
     let mut connection = samba.ldaps().connect();
@@ -93,7 +93,7 @@ fn failures_outlast_a_lock_that_is_shorter_than_the_window() {
 #[test]
 fn a_guesser_is_stopped_for_the_lock_time_of_the_domain() {
     const SIX_SECONDS: &str = "-60000000";
-    let Some((samba, _turn)) = with_threshold("5") else { return };
+    let (samba, _turn) = with_threshold("5");
     let dn = samba.add_user("stopped", "right");
     let usual = samba.admin().values(DOMAIN, "lockoutDuration");
     front::replace(&mut samba.admin(), DOMAIN, &[("lockoutDuration", SIX_SECONDS)]);
@@ -116,7 +116,7 @@ fn all_but_the_counter() -> Vec<u8> {
 
 #[test]
 fn a_counter_that_one_account_hides_is_not_zero() {
-    let Some((samba, _turn)) = with_threshold("5") else { return };
+    let (samba, _turn) = with_threshold("5");
     let reader = samba.add_user("denied-reader", PASSWORD);
     let reading = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
@@ -130,7 +130,7 @@ fn a_counter_that_one_account_hides_is_not_zero() {
 
 #[test]
 fn a_second_reset_that_demands_a_change_is_seen() {
-    let Some((samba, _turn)) = with_threshold("5") else { return };
+    let (samba, _turn) = with_threshold("5");
     let (reader, dn) = (samba.add_user("reset-reader", PASSWORD), samba.add_user("reset-twice", "right"));
     let reset = |password| {
         samba.modify(&dn, &[(Change::Replace, "unicodePwd", &[&unicode_password(password)])]);
@@ -148,7 +148,7 @@ fn a_second_reset_that_demands_a_change_is_seen() {
 /// Samba is asked which of the spellings it takes, and the proxy must find the account for each of those.
 #[test]
 fn every_name_that_samba_takes_leads_to_the_account() {
-    let Some((samba, _turn)) = with_threshold("5") else { return };
+    let (samba, _turn) = with_threshold("5");
     let reader = samba.add_user("forms-reader", PASSWORD);
     let more = [("userPrincipalName", "jürgen.k@mail.example"), ("displayName", "Jürgen K")];
     let dn = samba.add_user_with("jü k", "right", &more);

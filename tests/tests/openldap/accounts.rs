@@ -13,7 +13,7 @@ fn the_suggested_access_rule_is_enough_to_read_accounts() {
     let closed = "to * by anonymous auth by * none".to_owned();
     let rule = grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&reader));
     for (access, readable) in [(vec![closed.clone()], false), (vec![rule.clone(), closed], true)] {
-        let Some(slapd) = Slapd::start(&Settings { access, ..Settings::default() }) else { return };
+        let slapd = Slapd::start(&Settings { access, ..Settings::default() });
         slapd.add_user("reader", "reader-password");
         let dn = slapd.add_user("alice", "right");
         slapd.modify(&dn, &[(Change::Replace, "userPassword", &[b"new"])]);
@@ -39,7 +39,7 @@ fn the_suggested_access_rule_is_enough_to_read_accounts() {
 
 #[test]
 fn a_reader_account_that_must_change_its_password_is_not_told_to_get_rights() {
-    let Some(slapd) = crate::directory() else { return };
+    let slapd = crate::directory();
     let reader = slapd.add_user("reset-reader", "old");
     slapd.modify(&reader, &[(Change::Replace, "userPassword", &[b"new"])]);
     Contact::new(&slapd.ldaps(), &reader, "new").is_refused("the password of directory.bindDN must be changed");

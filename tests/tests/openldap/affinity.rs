@@ -13,9 +13,9 @@ const NAMES: usize = 41;
 /// More than the directory's threshold.
 const GUESSES: usize = 5;
 
-fn directories() -> Option<&'static TwoDirectories> {
-    static SHARED: OnceLock<Option<TwoDirectories>> = OnceLock::new();
-    SHARED.get_or_init(|| TwoDirectories::start(&Settings::default())).as_ref()
+fn directories() -> &'static TwoDirectories {
+    static SHARED: OnceLock<TwoDirectories> = OnceLock::new();
+    SHARED.get_or_init(|| TwoDirectories::start(&Settings::default()))
 }
 
 fn proxy(TwoDirectories([one, other]): &TwoDirectories, weight: u32) -> Proxy {
@@ -33,7 +33,7 @@ fn assert_shared_out(homes: &[usize]) {
 /// Half of the names on connections of their own, half on one long connection.
 #[test]
 fn one_server_counts_all_failures_of_a_name() {
-    let Some(directories) = directories() else { return };
+    let directories = directories();
     let proxy = proxy(directories, 1);
     let names = directories.add_users("guessed", NAMES);
     let mut long = proxy.endpoint().connect();
@@ -51,7 +51,7 @@ fn one_server_counts_all_failures_of_a_name() {
 /// FreeRADIUS looks each user up as a service account, and then binds as the user on the same connection.
 #[test]
 fn a_bind_leaves_the_server_of_the_service_account() {
-    let Some(directories) = directories() else { return };
+    let directories = directories();
     let proxy = proxy(directories, 1);
     let names = directories.add_users("looked-up", NAMES);
     let service = &directories.add_users("service", 1)[0];
@@ -89,7 +89,7 @@ fn homes(TwoDirectories(servers): &TwoDirectories, front: &Proxy, names: &[Strin
 
 #[test]
 fn names_move_only_while_their_server_is_down() {
-    let Some(mut directories) = TwoDirectories::start(&Settings::default()) else { return };
+    let mut directories = TwoDirectories::start(&Settings::default());
     let proxy = proxy(&directories, 1);
     let names = directories.add_users("moving", NAMES);
     let before = homes(&directories, &proxy, &names);
@@ -110,7 +110,7 @@ mod slow {
     #[test]
     fn names_are_shared_out_by_weight() {
         const NAMES: usize = 2_000;
-        let Some(directories) = directories() else { return };
+        let directories = directories();
         let proxy = proxy(directories, 3);
         let mut connection = proxy.endpoint().connect();
         for number in 0..NAMES {

@@ -18,7 +18,7 @@ use serde_json::Value;
 
 #[test]
 fn a_thousand_binds_make_two_lines() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let files = Scratch::new("audit");
     let file = files.path().join("audit.json");
     let fields = format!("format: OCSF, output: {{file: {}}}", file.display());
@@ -38,7 +38,7 @@ fn a_thousand_binds_make_two_lines() {
 
 #[test]
 fn two_devices_of_one_ipv6_network_are_told_apart() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let files = Scratch::new("audit");
     let (file, address) = (files.path().join("audit.json"), ports::free_address());
     let mut proxy = Configuration::in_front_of(&slapd.endpoint())
@@ -71,7 +71,7 @@ fn two_devices_of_one_ipv6_network_are_told_apart() {
 
 #[test]
 fn logins_go_on_while_events_are_lost() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let dn = slapd.add_user("unaudited", "right");
     let syslog = TcpListener::bind("127.0.0.1:0").unwrap();
     let full = "output: {file: /dev/full}".to_owned();
@@ -124,7 +124,7 @@ fn audited_name(connection: &mut Connection) -> String {
 
 #[test]
 fn a_syslog_server_with_tls_that_restarts_misses_no_event() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let (files, signer) = (Scratch::new("siem"), Signer::new("siem"));
     let (ca, identity) = (files.write("ca.pem", signer.pem()), signer.sign(&server(&[])));
     let syslog = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -146,7 +146,7 @@ fn a_syslog_server_with_tls_that_restarts_misses_no_event() {
 
 #[test]
 fn status_and_check_say_that_the_file_cannot_be_written() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let (files, dn) = (Scratch::new("audit"), slapd.add_user("audit-lost", "right"));
     let file = files.join("missing/audit.json");
     let fields = format!("output: {{file: {}}}, operations: [Logins]", file.display());
@@ -175,7 +175,7 @@ fn status_and_check_say_that_the_file_cannot_be_written() {
 
 #[test]
 fn the_event_of_a_sprayed_password_names_its_service() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let files = Scratch::new("audit");
     let file = files.join("audit.json");
     let mut proxy = Configuration::in_front_of(&slapd.endpoint())

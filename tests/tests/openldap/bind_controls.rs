@@ -11,7 +11,7 @@ fn bind(proxy: &Proxy, dn: &str, password: &str, controls: &[Vec<u8>]) -> u32 {
 
 #[test]
 fn the_password_policy_control_is_guarded_critical_or_not() {
-    let Some((slapd, proxy)) = setting() else { return };
+    let (slapd, proxy) = setting();
     let dn = slapd.add_user("critical-policy", "right");
     let policy = |critical| [request::control(PASSWORD_POLICY, critical, None)];
     for critical in [true; 8].into_iter().chain([false]) {
@@ -23,7 +23,7 @@ fn the_password_policy_control_is_guarded_critical_or_not() {
 
 #[test]
 fn a_refusal_with_an_unknown_control_is_repeated_only_to_the_same_control() {
-    let Some((slapd, proxy)) = setting() else { return };
+    let (slapd, proxy) = setting();
     let dn = slapd.add_user("unknown-control", "right");
     let unknown = |value: &[u8]| vec![request::control("1.2.3.4", false, Some(value))];
     let asks_for_identity = vec![request::control("2.16.840.1.113730.3.4.16", false, None)];

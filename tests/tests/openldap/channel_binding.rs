@@ -11,9 +11,7 @@ use bindproxy_tests::slapd::{Settings, Slapd};
 
 #[test]
 fn a_bound_login_is_refused_and_an_unbound_one_is_not() {
-    let Some(slapd) = Slapd::start(&Settings { global: "sasl-cbinding tls-endpoint", ..Settings::default() }) else {
-        return;
-    };
+    let slapd = Slapd::start(&Settings { global: "sasl-cbinding tls-endpoint", ..Settings::default() });
     slapd.add_user("bound", "right");
     let proxy = Configuration::in_front_of(&slapd.ldaps()).start();
     let login = |server: Endpoint, ca_file: &Path, binding: &str| {
@@ -34,7 +32,7 @@ fn a_bound_login_is_refused_and_an_unbound_one_is_not() {
 /// The certificate ends at the proxy.
 #[test]
 fn sasl_external_with_the_certificate_of_a_client_is_refused() {
-    let Some(slapd) = Slapd::start(&Settings { global: "TLSVerifyClient try", ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { global: "TLSVerifyClient try", ..Settings::default() });
     let Identity { certificate_file, key_file } = slapd.authority().client("printer", "printer");
     let clients = format!("clientCertificate: Required, clientCAFile: {}", slapd.authority().ca_file.display());
     let proxy = Configuration::in_front_of(&slapd.ldaps()).server_tls(&clients).start();

@@ -32,7 +32,7 @@ fn read(dn: &str) -> Vec<u8> {
 
 #[test]
 fn binds_and_searches_name_the_client() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let of_client = format!("[IP={CLIENT} NAME=lb USERNAME={CLIENT}]");
     // For each line about an operation on this entry, whether it names the client.
     let lines = |dn: &str, operation: &str| {
@@ -64,7 +64,7 @@ fn binds_and_searches_name_the_client() {
 /// slapd refuses controls after a bind of version 2.
 #[test]
 fn clients_of_version_2_stay_as_they_are() {
-    let Some(slapd) = super::directory() else { return };
+    let slapd = super::directory();
     let dn = slapd.add_user("addressed-version-2", "right");
     let (_proxy, mut client) = client_of(slapd, "Always");
     assert_eq!(client.ask(&request::bind_version(2, &dn, "right")).code(), 0);

@@ -11,7 +11,7 @@ use bindproxy_tests::{process, saved};
 #[test]
 fn the_commands_find_address_and_token_in_the_configuration() {
     const TOKEN: &str = "0123456789abcdef";
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let files = Scratch::new("commands");
     let token = files.write("token", TOKEN);

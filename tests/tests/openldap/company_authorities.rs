@@ -89,7 +89,7 @@ impl Site {
 #[test]
 fn the_curve_p521_and_ecdsa_with_sha512_work_with_a_directory() {
     for tls in [TlsOffer::All, TlsOffer::Version12] {
-        let Some(mut slapd) = Slapd::start(&Settings { tls, ..Settings::default() }) else { return };
+        let mut slapd = Slapd::start(&Settings { tls, ..Settings::default() });
         let site = Site::of(
             r#"root "$p521"; sign issuing root "$p256" $authority -sha384; sign server issuing "$p521" $host -sha512"#,
         );
@@ -134,7 +134,7 @@ fn a_signature_that_cannot_be_verified_is_named() {
 
 #[test]
 fn the_remedies_for_signatures_work_with_a_directory() {
-    let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
+    let mut slapd = Slapd::start(&Settings::default());
     let port = slapd.ldaps().socket_address().port();
     for (script, told, field, file) in [
         (
@@ -197,7 +197,7 @@ fn a_key_of_the_server_that_cannot_be_verified_is_not_to_be_pinned() {
 #[test]
 fn a_directory_with_nothing_in_common_is_told_what_to_offer() {
     for (tls, key) in [(TlsOffer::All, "ed448"), (TlsOffer::Version12, "ed448"), (TlsOffer::WithoutAead, "$p256")] {
-        let Some(mut slapd) = Slapd::start(&Settings { tls, ..Settings::default() }) else { return };
+        let mut slapd = Slapd::start(&Settings { tls, ..Settings::default() });
         let site = Site::of(&format!(r#"root "$p256"; sign server root "{key}" $host"#));
         site.give_to(&mut slapd);
         fails(&site.upstream(slapd.ldaps().socket_address().port(), "caFile", "root.pem"), &[OTHER_KEY]);
@@ -246,7 +246,7 @@ fn certificate_errors_of_relays_members_and_clients_are_explained_too() {
     assert_told(&output);
     assert_eq!(status, Some(2), "{output}");
 
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint())
         .server_tls(&format!("{}, clientCertificate: Required", site.tls("clientCAFile", "root.pem")))
         .section("logging", "level: debug")

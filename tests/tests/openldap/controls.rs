@@ -23,7 +23,7 @@ const UNWILLING_TO_PERFORM: u32 = 53;
 /// Runs a scenario directly, through a proxy with the defaults, and through one with the soft lockout. Each run has an
 /// account of its own, which has logged in on that path, so that the proxy knows its password as good.
 fn on_each_path(settings: &Settings, scenario: impl Fn(&Site, &Endpoint, &str)) {
-    let Some(site) = Site::start(settings) else { return };
+    let site = Site::start(settings);
     let directory = site.slapd.endpoint();
     let configuration = Configuration::in_front_of(&directory).section("upstreamPolicy", PATIENT);
     let (plain, protecting) =
@@ -138,7 +138,7 @@ fn the_size_limit_ends_a_search() {
 
 #[test]
 fn without_the_soft_lockout_different_guesses_lock_at_the_threshold() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let configuration = Configuration::in_front_of(&site.slapd.endpoint()).section("upstreamPolicy", PATIENT);
     let (plain, reading) = (configuration.start(), guessing::start(&configuration.section("directory", "")));
     for (path, front) in
@@ -154,7 +154,7 @@ fn without_the_soft_lockout_different_guesses_lock_at_the_threshold() {
 
 #[test]
 fn the_demand_for_encryption_needs_require_tls() {
-    let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
+    let mut slapd = Slapd::start(&Settings::default());
     let (dn, strict) = (slapd.add_user("alice", RIGHT), ports::free_address());
     slapd.reconfigure(&Settings { global: "security simple_bind=128", ..Settings::default() });
     let proxy = Configuration::in_front_of(&slapd.ldaps())
@@ -170,7 +170,7 @@ fn the_demand_for_encryption_needs_require_tls() {
 #[test]
 fn access_rules_by_address_and_by_tls_strength_see_the_proxy() {
     for who in ["peername.ip=127.0.0.1", "tls_ssf=128"] {
-        let Some(slapd) = Slapd::start(&with_access(&format!("to attrs=sn by {who} read by * none"))) else { return };
+        let slapd = Slapd::start(&with_access(&format!("to attrs=sn by {who} read by * none")));
         let dn = slapd.add_user("alice", RIGHT);
         let proxy = Configuration::in_front_of(&slapd.ldaps()).section("upstreamPolicy", PATIENT).start();
         let seen = |front: Endpoint| front.connect_from(Ipv4Addr::new(127, 0, 0, 2)).values(&dn, "sn").len();
@@ -180,7 +180,7 @@ fn access_rules_by_address_and_by_tls_strength_see_the_proxy() {
 
 #[test]
 fn min_version_keeps_clients_of_tls_1_2_out() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let (configuration, page) = (Configuration::in_front_of(&slapd.endpoint()), ports::free_address());
     let configuration = configuration.section("statusPage", &format!("address: '{page}'"));
     let proxy = configuration.start();

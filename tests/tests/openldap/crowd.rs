@@ -25,7 +25,7 @@ fn assert_logs_in_between(proxy: &Proxy, dn: &str, clients: &mut [Connection], w
 
 #[test]
 fn a_login_works_while_200_bound_clients_stay() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = patient_proxy(slapd);
     let dn = slapd.add_user("crowd", "right");
     let mut clients: Vec<Connection> = (0..200).map(|_| proxy.endpoint().connect()).collect();
@@ -37,7 +37,7 @@ fn a_login_works_while_200_bound_clients_stay() {
 
 #[test]
 fn a_login_works_while_300_anonymous_clients_stay() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = patient_proxy(slapd);
     let dn = slapd.add_user("strangers", "right");
     let search = request::search(PEOPLE, Scope::One, &request::equals("uid", "strangers"), &["uid"], 0);

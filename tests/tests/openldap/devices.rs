@@ -10,7 +10,7 @@ use serde_json::Value;
 
 #[test]
 fn guesses_and_an_old_password_can_be_told_apart() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("two-devices", "right");
     let (phone, guesser) = (proxy.endpoint(), proxy.unix());

@@ -17,12 +17,12 @@ use crate::every_directory::pasted_names::run;
 const PLACES: &str = "[{name: Wi-Fi, hint: 'grep {login} radius.log'}, {name: Windows desktops}]";
 
 /// Starts a directory that locks at `max_failures`, and returns it with Alice's DN.
-fn directory(max_failures: u32, settings: &Settings) -> Option<(Slapd, String)> {
-    let slapd = Slapd::start(settings)?;
+fn directory(max_failures: u32, settings: &Settings) -> (Slapd, String) {
+    let slapd = Slapd::start(settings);
     let policy = format!("cn=default,ou=policies,{SUFFIX}");
     front::replace(&mut slapd.admin(), &policy, &[("pwdMaxFailure", &max_failures.to_string())]);
     let alice = slapd.add_user("alice", "right");
-    Some((slapd, alice))
+    (slapd, alice)
 }
 
 fn reading(slapd: &Slapd) -> Configuration {
@@ -73,7 +73,7 @@ pub(crate) fn two_members(configuration: &Configuration, files: &Scratch) -> [Pr
 
 #[test]
 fn failures_on_the_wifi_are_named_from_the_second_on() {
-    let Some((slapd, alice)) = directory(10, &Settings::default()) else { return };
+    let (slapd, alice) = directory(10, &Settings::default());
     let proxy = reading(&slapd).start();
     assert_eq!(login(&proxy.endpoint(), &alice, "right"), 0);
     fail(&slapd.endpoint(), &alice, "old", 1);
@@ -92,7 +92,7 @@ fn failures_on_the_wifi_are_named_from_the_second_on() {
 
 #[test]
 fn a_lock_by_the_wifi_is_not_taken_for_a_bind() {
-    let Some((slapd, alice)) = directory(3, &Settings::default()) else { return };
+    let (slapd, alice) = directory(3, &Settings::default());
     let proxy = reading(&slapd).start();
     assert_eq!(login(&proxy.endpoint(), &alice, "right"), 0);
     fail(&slapd.endpoint(), &alice, "old", 3);
@@ -106,7 +106,7 @@ fn a_lock_by_the_wifi_is_not_taken_for_a_bind() {
 
 #[test]
 fn a_reload_adds_the_places_with_their_hints() {
-    let Some((slapd, alice)) = directory(10, &Settings::default()) else { return };
+    let (slapd, alice) = directory(10, &Settings::default());
     let unsafe_login = slapd.add_user("a$(id)", "right");
     let proxy = reading(&slapd).start();
     for name in [&alice, &unsafe_login] {
@@ -124,7 +124,7 @@ fn a_reload_adds_the_places_with_their_hints() {
 
 #[test]
 fn three_tokens_that_keep_coming_are_devices_until_guesses_join_them() {
-    let Some((slapd, alice)) = directory(10, &Settings::default()) else { return };
+    let (slapd, alice) = directory(10, &Settings::default());
     let proxy = reading(&slapd).start();
     let tokens = ["phone", "tablet", "laptop"];
     tokens.iter().for_each(|token| fail(&proxy.endpoint(), &alice, token, 5));
@@ -139,7 +139,7 @@ fn three_tokens_that_keep_coming_are_devices_until_guesses_join_them() {
 
 #[test]
 fn tokens_are_devices_also_when_they_lock_the_account_or_are_held_back() {
-    let Some((slapd, alice)) = directory(3, &Settings::default()) else { return };
+    let (slapd, alice) = directory(3, &Settings::default());
     let bob = slapd.add_user("bob", "right");
     let (plain, soft) = (reading(&slapd).start(), reading(&slapd).section("softLockout", "reserve: 2").start());
     for token in ["phone", "tablet", "laptop"] {
@@ -155,7 +155,7 @@ fn tokens_are_devices_also_when_they_lock_the_account_or_are_held_back() {
 
 #[test]
 fn without_directory_the_last_step_is_the_flush_that_lets_a_right_password_in() {
-    let Some((slapd, alice)) = directory(3, &Settings::default()) else { return };
+    let (slapd, alice) = directory(3, &Settings::default());
     let bob = slapd.add_user("bob", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "firstTTLSeconds: 900").start();
     fail(&slapd.endpoint(), &alice, "old", 3);
@@ -178,7 +178,7 @@ fn without_directory_the_last_step_is_the_flush_that_lets_a_right_password_in() 
 
 #[test]
 fn failures_before_a_flush_and_under_other_names_are_known() {
-    let Some((slapd, alice)) = directory(10, &Settings::default()) else { return };
+    let (slapd, alice) = directory(10, &Settings::default());
     let proxy = reading(&slapd).section("elsewhere", PLACES).start();
     for _ in 0..3 {
         fail(&proxy.endpoint(), &alice, "old", 2);
@@ -199,7 +199,7 @@ fn failures_before_a_flush_and_under_other_names_are_known() {
 fn a_password_that_is_tried_again_after_each_ttl_is_known() {
     // The TTL decides at a directory that does not show when a password was changed.
     let access = ["to attrs=pwdChangedTime by * none", "to * by * read"].map(str::to_owned).to_vec();
-    let Some((slapd, alice)) = directory(10, &Settings { access, ..Settings::default() }) else { return };
+    let (slapd, alice) = directory(10, &Settings { access, ..Settings::default() });
     let ttls = "firstTTLSeconds: 1, ttlSeconds: 1, maxTTLSeconds: 1";
     let proxy = reading(&slapd).section("cache", ttls).section("elsewhere", PLACES).start();
     wait::until_true("three failures", PATIENCE, || {
@@ -211,7 +211,7 @@ fn a_password_that_is_tried_again_after_each_ttl_is_known() {
 
 #[test]
 fn repeats_in_shadow_mode_are_known() {
-    let Some((slapd, alice)) = directory(6, &Settings::default()) else { return };
+    let (slapd, alice) = directory(6, &Settings::default());
     let proxy = reading(&slapd).section("cache", "mode: Shadow").section("elsewhere", PLACES).start();
     fail(&proxy.endpoint(), &alice, "old", 4);
     assert_nothing_is_blamed(&proxy, &slapd, 4);
@@ -221,7 +221,7 @@ fn repeats_in_shadow_mode_are_known() {
 
 #[test]
 fn a_typing_error_before_a_login_does_not_hide_the_wifi() {
-    let Some((slapd, alice)) = directory(10, &Settings::default()) else { return };
+    let (slapd, alice) = directory(10, &Settings::default());
     let proxy = reading(&slapd).start();
     fail(&proxy.endpoint(), &alice, "rihgt", 1);
     assert_eq!(login(&proxy.endpoint(), &alice, "right"), 0);
@@ -234,7 +234,7 @@ fn a_typing_error_before_a_login_does_not_hide_the_wifi() {
 
 #[test]
 fn after_a_restart_the_answer_says_that_its_count_may_be_too_low() {
-    let Some((slapd, alice)) = directory(10, &Settings::default()) else { return };
+    let (slapd, alice) = directory(10, &Settings::default());
     let before = reading(&slapd).start();
     ["one", "two", "three"].iter().for_each(|guess| fail(&before.endpoint(), &alice, guess, 1));
     let explained = explain(&reading(&slapd).section("elsewhere", PLACES).start());
@@ -247,7 +247,7 @@ fn after_a_restart_the_answer_says_that_its_count_may_be_too_low() {
 #[test]
 fn a_hidden_counter_is_not_taken_for_a_number() {
     let access = ["to attrs=pwdFailureTime by * none", "to * by * read"].map(str::to_owned).to_vec();
-    let Some((slapd, alice)) = directory(3, &Settings { access, ..Settings::default() }) else { return };
+    let (slapd, alice) = directory(3, &Settings { access, ..Settings::default() });
     let proxy = reading(&slapd).section("elsewhere", PLACES).start();
     fail(&slapd.endpoint(), &alice, "old", 2);
     assert_nothing_is_blamed(&proxy, &slapd, 2);
@@ -261,7 +261,7 @@ fn a_hidden_counter_is_not_taken_for_a_number() {
 
 #[test]
 fn failures_at_another_member_are_known_and_its_silence_is_told() {
-    let Some((slapd, alice)) = directory(10, &Settings::default()) else { return };
+    let (slapd, alice) = directory(10, &Settings::default());
     let files = Scratch::new("elsewhere");
     let [first, second] = two_members(&reading(&slapd).section("elsewhere", PLACES), &files);
     for _ in 0..3 {
@@ -280,7 +280,7 @@ mod slow {
 
     #[test]
     fn a_server_whose_clock_is_ahead_does_not_make_known_failures_look_old() {
-        let Some((slapd, alice)) = directory(10, &Settings { clock_lead: 600, ..Settings::default() }) else { return };
+        let (slapd, alice) = directory(10, &Settings { clock_lead: 600, ..Settings::default() });
         let files = Scratch::new("elsewhere-clock");
         let [first, second] = two_members(&reading(&slapd).section("elsewhere", PLACES), &files);
         ["one", "two", "three"].iter().for_each(|guess| fail(&second.endpoint(), &alice, guess, 1));
@@ -291,7 +291,7 @@ mod slow {
 
     #[test]
     fn the_owner_who_tries_a_locked_account_does_not_hide_the_wifi() {
-        let Some((slapd, alice)) = directory(3, &Settings::default()) else { return };
+        let (slapd, alice) = directory(3, &Settings::default());
         let proxy = reading(&slapd).section("elsewhere", PLACES).start();
         fail(&proxy.endpoint(), &alice, "typo", 1);
         assert_eq!(login(&proxy.endpoint(), &alice, "right"), 0);

@@ -50,7 +50,7 @@ impl HeldLogins {
 
 #[test]
 fn the_logins_of_an_exempt_account_are_all_in_flight_at_once_and_the_log_does_not_advise_to_exempt_it() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let policy = format!("cn=exempt,ou=policies,{SUFFIX}");
     let never_locks = [
         ("objectClass", "device"),

@@ -31,7 +31,7 @@ fn port(slapd: &Slapd) -> String {
 
 #[test]
 fn upstreams_that_hold_different_directories_fail_the_check_and_the_proxy_warns() {
-    let (Some(corp), Some(mut other)) = (Slapd::shared(), Slapd::start(&Settings::default())) else { return };
+    let (corp, mut other) = (Slapd::shared(), Slapd::start(&Settings::default()));
     let dn = corp.add_user("of-one-directory", "right");
     let configuration = Configuration::in_front_of(&corp.endpoint())
         .upstream("other", &other.endpoint(), "priority: 1")
@@ -68,7 +68,7 @@ fn the_check_fails_exactly_where_a_login_does_whatever_becomes_of_the_root_dse()
         ("require strong\nsecurity simple_bind=999", false, false),
         ("disallow bind_simple", false, false),
     ] {
-        let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
+        let mut slapd = Slapd::start(&Settings::default());
         slapd.reconfigure(&Settings { global, ..Settings::default() });
         let (tls_port, authority) = (slapd.ldaps().socket_address().port(), slapd.authority().ca_file.display());
         let tls = format!("port: {tls_port}, tls: {{mode: LDAPS, caFile: {authority}}}");
@@ -85,7 +85,7 @@ fn the_check_fails_exactly_where_a_login_does_whatever_becomes_of_the_root_dse()
 
 #[test]
 fn a_filter_for_people_that_matches_nobody_gets_a_warning() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     slapd.add_user("one-of-the-people", "right");
     for (filter, warnings) in [("(uid=%s)", 2), ("(objectClass=posixAccount)", 1), ("(objectClass=inetOrgPerson)", 0)] {
         let (_, output) =
@@ -97,7 +97,7 @@ fn a_filter_for_people_that_matches_nobody_gets_a_warning() {
 
 #[test]
 fn a_folder_that_the_service_has_yet_to_create_is_only_a_warning() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let files =
         "cache: {keyFile: hash.key, stateFile: state/failures}\naudit: {format: ECS, output: {file: log/audit.json}}";
     let (status, output) = check(&port(slapd), files);
@@ -111,7 +111,7 @@ fn a_folder_that_the_service_has_yet_to_create_is_only_a_warning() {
 
 #[test]
 fn a_pinned_certificate_that_expires_soon_gets_a_warning_until_its_successor_is_pinned() {
-    let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
+    let mut slapd = Slapd::start(&Settings::default());
     let new = |name: &str, days: u32| {
         format!(
             "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=dc1 -days {days} \

@@ -18,7 +18,7 @@ const LONG_AGO: &str = "20200101000000Z";
 
 #[test]
 fn the_first_sentence_names_what_keeps_the_right_password_out() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    let (directory, reading) = start(&[]);
     for (user, attribute, value, sentence) in [
         ("told-old", "pwdChangedTime", LONG_AGO, "The password of {} has expired."),
         ("told-expired", "pwdEndTime", LONG_AGO, "The account of {} has expired."),
@@ -32,7 +32,7 @@ fn the_first_sentence_names_what_keeps_the_right_password_out() {
 
 #[test]
 fn explain_admits_that_it_cannot_see_a_lock_without_reading_accounts() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("told-unread", "right");
     lock_by_guesses(slapd, &proxy, &dn, &dn);
@@ -51,7 +51,7 @@ fn a_hidden_pwd_max_age_is_not_taken_for_a_password_that_never_expires() {
         [(rule.clone(), "has expired."), (rule.replace("pwdMaxAge,", ""), "in: the directory does not show pwdMaxAge.")]
     {
         let access = vec![rule, "to * by anonymous auth by * none".to_owned()];
-        let Some(slapd) = Slapd::start(&Settings { access, ..Settings::default() }) else { return };
+        let slapd = Slapd::start(&Settings { access, ..Settings::default() });
         let reader = slapd.add_user("reader", "reader-password");
         let dn = slapd.add_user_with("alice", "right", &[("pwdChangedTime", LONG_AGO)]);
         let said = about_refused(&slapd, &Reading::start(&slapd, &reader, "reader-password").proxy, &dn);
@@ -65,7 +65,7 @@ fn of_several_policies_the_one_that_the_account_names_counts() {
     let entries = format!(
         "dn: {FOR_EVER}\nobjectClass: device\nobjectClass: pwdPolicy\ncn: services\npwdAttribute: userPassword\n"
     );
-    let Some(slapd) = Slapd::start(&Settings { entries, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { entries, ..Settings::default() });
     let old = ("pwdChangedTime", LONG_AGO);
     let service = slapd.add_user_with("service", "right", &[old, ("pwdPolicySubentry", FOR_EVER)]);
     let person = slapd.add_user_with("person", "right", &[old]);
@@ -78,7 +78,7 @@ fn of_several_policies_the_one_that_the_account_names_counts() {
 
 #[test]
 fn the_state_file_keeps_the_cause_of_a_lock() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let files = Scratch::new("cause");
     let key = files.write("key", (1..=32).collect::<Vec<u8>>());
     let cache = format!("keyFile: {}, stateFile: {}", key.display(), files.join("state").display());
@@ -100,7 +100,7 @@ mod slow {
 
     #[test]
     fn a_crowd_neither_hides_guesses_nor_makes_a_typing_error_an_old_password() {
-        let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+        let slapd = Slapd::start(&Settings::default());
         let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
         let [guessed, slipped] = ["guessed", "slipped"].map(|user| slapd.add_user(user, "right"));
         lock_by_guesses(&slapd, &proxy, &guessed, &guessed);

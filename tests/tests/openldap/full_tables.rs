@@ -18,7 +18,7 @@ fn status(proxy: &Proxy) -> Value {
 /// The table keeps the 64 shards of its start, so each has room for four names, and one is full long before the others.
 #[test]
 fn the_warning_comes_before_the_first_name_is_forgotten_and_ends_with_its_remedy() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let with = |cache| Configuration::in_front_of(&slapd.endpoint()).section("cache", cache);
     let proxy = with("").start();
     proxy.reconfigure(&with("maxEntries: 256"));
@@ -42,7 +42,7 @@ fn the_warning_comes_before_the_first_name_is_forgotten_and_ends_with_its_remedy
 /// The manual calculates with these numbers.
 #[test]
 fn an_account_takes_two_events_of_the_records() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let dn = slapd.add_user("recorded", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
     wait::until_true("the survey", PATIENCE, || proxy.log().contains("the state of accounts can be read"));

@@ -10,7 +10,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 
 /// Logins keep coming, each without waiting for the one before, until the server counts as down.
 fn is_left_while_clients_keep_coming(policy: &str, limit: Duration) {
-    let [Some(first), Some(second)] = [(); 2].map(|()| Slapd::start(&Settings::default())) else { return };
+    let [first, second] = [(); 2].map(|()| Slapd::start(&Settings::default()));
     let [dn, _] = [&first, &second].map(|server| server.add_user("alice", "right"));
     let proxy = Configuration::default()
         .upstream("first", &first.endpoint(), "priority: 0")

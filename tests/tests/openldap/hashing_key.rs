@@ -16,7 +16,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 const PAUSE: Duration = Duration::from_millis(1_200);
 
 fn a_password_that_had_failed_gets_in_once_it_is_set(protect: fn(Configuration) -> Configuration) {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let (reader, files) = (slapd.add_user("reader", "reader-password"), Scratch::new("hashing-key"));
     // A failure just after a change would be remembered only briefly.
     let dn = slapd.add_user_with("early", "former", &[("pwdChangedTime", &time_after(-3_600))]);

@@ -51,7 +51,7 @@ fn set_password(slapd: &Slapd, password: &str) {
 
 #[test]
 fn an_owner_who_mistypes_twice_and_is_held_back_once_is_no_guesser() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, ""));
     assert_eq!(["typo", "tpyo", RIGHT].map(|password| bind(&proxy, MAIL, password)), [49; 3]);
     assert_eq!(slapd.failures(&Slapd::dn("alice")), 2);
@@ -64,7 +64,7 @@ fn an_owner_who_mistypes_twice_and_is_held_back_once_is_no_guesser() {
 
 #[test]
 fn a_right_password_that_is_held_back_is_no_old_one_and_prevents_no_lockout() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let address = ports::free_address();
     let proxy = start(&protecting(&slapd, "").section("statusPage", &format!("address: \"{address}\"")));
     fail_directly(&slapd, 4);
@@ -95,7 +95,7 @@ fn a_right_password_that_is_held_back_is_no_old_one_and_prevents_no_lockout() {
 
 #[test]
 fn a_right_password_that_a_lock_has_refused_is_no_old_one() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, ""));
     fail_directly(&slapd, 5);
     (0..4).for_each(|_| assert_eq!(bind(&proxy, MAIL, RIGHT), 49));
@@ -107,7 +107,7 @@ fn a_right_password_that_a_lock_has_refused_is_no_old_one() {
 
 #[test]
 fn logins_just_after_a_lock_from_elsewhere_are_not_blamed_for_it() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let proxy = start(&Configuration::in_front_of(&slapd.endpoint()).section("directory", ""));
     assert_eq!(["typo", RIGHT].map(|password| bind(&proxy, MAIL, password)), [49, 0]);
     fail_directly(&slapd, 5);
@@ -120,7 +120,7 @@ fn logins_just_after_a_lock_from_elsewhere_are_not_blamed_for_it() {
 fn guesses_that_are_held_back_are_guesses_for_every_reader() {
     // Two more, and the source is stopped.
     const GUESSES: u64 = 24;
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let files = Scratch::new("held-back");
     let audit = format!("intervalSeconds: 1, output: {{file: {}}}", files.join("audit").display());
     let proxy = start(&protecting(&slapd, "").section("audit", &audit));
@@ -146,7 +146,7 @@ fn guesses_that_are_held_back_are_guesses_for_every_reader() {
 
 #[test]
 fn shadow_mode_is_said_to_forward_the_password_that_locks_the_account() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, "").section("cache", "mode: Shadow"));
     (0..4).for_each(|_| assert_eq!(bind(&proxy, MAIL, "old"), 49));
     let explained = explain(&proxy);
@@ -160,7 +160,7 @@ fn shadow_mode_is_said_to_forward_the_password_that_locks_the_account() {
 
 #[test]
 fn the_root_dn_is_said_to_be_held_back_and_freed_by_a_flush() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, ""));
     let root =
         |host, password: &str| proxy.endpoint().connect_from(Ipv4Addr::new(127, 40, 0, host)).bind(ADMIN, password);
@@ -194,7 +194,7 @@ impl Script for FailTogether {
 
 #[test]
 fn the_counter_of_a_standby_holds_nothing_back_while_the_primary_is_healthy() {
-    let (Some(mut primary), Some(standby)) = (directory("1800"), directory("1800")) else { return };
+    let (mut primary, standby) = (directory("1800"), directory("1800"));
     let dn = Slapd::dn("alice");
     (0..4).for_each(|_| assert_eq!(login(&standby.endpoint(), &dn, "typo"), 49));
     let configuration = protecting(&primary, "reserve: 2").upstream("standby", &standby.endpoint(), "priority: 1");
@@ -212,7 +212,7 @@ mod slow {
 
     #[test]
     fn a_password_is_said_to_be_refused_by_the_state_of_its_account_and_not_by_its_ttl() {
-        let Some(slapd) = directory("1800") else { return };
+        let slapd = directory("1800");
         let reading = Configuration::in_front_of(&slapd.endpoint()).section("directory", "checkSeconds: 1");
         let [long, short] = ["ttlSeconds: 900", "ttlSeconds: 1, firstTTLSeconds: 1"]
             .map(|ttl| start(&reading.clone().section("cache", ttl)));
@@ -240,7 +240,7 @@ mod slow {
     #[test]
     fn logins_that_lock_their_account_together_are_not_looked_for_elsewhere() {
         const LOGINS: usize = 8;
-        let Some(slapd) = directory("1800") else { return };
+        let slapd = directory("1800");
         let script = Arc::new(FailTogether { is_armed: AtomicBool::new(false), logins: Barrier::new(LOGINS) });
         let front = Front::before(slapd.endpoint(), script.clone());
         let configuration = Configuration::in_front_of(&front.endpoint()).section("directory", "");

@@ -25,9 +25,7 @@ fn a_shortened_list_of_locks_never_says_nobody() {
         let dn = Slapd::dn(&format!("past-{number}"));
         format!("dn: {dn}\nobjectClass: inetOrgPerson\ncn: a\nsn: a\npwdAccountLockedTime: 20200101000000Z\n\n")
     };
-    let Some(slapd) = Slapd::start(&Settings { entries: (0..250).map(past).collect(), ..Settings::default() }) else {
-        return;
-    };
+    let slapd = Slapd::start(&Settings { entries: (0..250).map(past).collect(), ..Settings::default() });
     let policy = "cn=default,ou=policies,dc=example,dc=org";
     front::replace(&mut slapd.admin(), policy, &[("pwdLockoutDuration", "1800")]);
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
@@ -45,7 +43,7 @@ fn reading(slapd: &Slapd) -> Configuration {
 
 #[test]
 fn after_a_lock_from_elsewhere_the_last_step_unlocks_and_the_owners_phone_is_not_blamed() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let (proxy, alice) = (reading(&slapd).start(), Slapd::dn("alice"));
     assert_eq!(bind(&proxy, MAIL, RIGHT), 0);
     (0..5).for_each(|_| assert_eq!(login(&slapd.endpoint(), &alice, "on the Wi-Fi"), 49));
@@ -69,7 +67,7 @@ fn after_a_lock_from_elsewhere_the_last_step_unlocks_and_the_owners_phone_is_not
 
 #[test]
 fn a_lock_by_guesses_names_their_source_and_not_the_owners_phone() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let proxy = reading(&slapd).start();
     assert_eq!(bind(&proxy, MAIL, RIGHT), 0);
     guess(&proxy, VPN, 0..5);
@@ -85,7 +83,7 @@ fn a_lock_by_guesses_names_their_source_and_not_the_owners_phone() {
 
 #[test]
 fn a_phone_with_an_old_password_gets_no_step_about_a_flush() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let proxy = reading(&slapd).start();
     let [bob, carol] = [("bob", RIGHT), ("carol", "former")].map(|(user, password)| slapd.add_user(user, password));
     assert_eq!(login(&proxy.endpoint(), &carol, "former"), 0);
@@ -106,7 +104,7 @@ fn a_phone_with_an_old_password_gets_no_step_about_a_flush() {
 
 #[test]
 fn without_directory_explain_says_so_and_sees_that_no_server_is_up() {
-    let Some(mut slapd) = directory("1800") else { return };
+    let mut slapd = directory("1800");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     assert_eq!(bind(&proxy, MAIL, "typo"), 49);
     let hash = explain(&proxy)["shortHash"].as_str().unwrap().to_owned();
@@ -127,7 +125,7 @@ fn without_directory_explain_says_so_and_sees_that_no_server_is_up() {
 
 #[test]
 fn all_spellings_of_a_dn_are_one_person() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let dn = slapd.add_user("spelled", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
     for attribute in ["uid=", "userid=", "0.9.2342.19200300.100.1.1="] {
@@ -142,7 +140,7 @@ fn all_spellings_of_a_dn_are_one_person() {
 
 #[test]
 fn a_login_that_fails_without_an_account_is_not_taken_for_a_part_of_another() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     slapd.add_user("joann", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
     (0..3).for_each(|_| assert_eq!(login(&proxy.endpoint(), &Slapd::dn("ann"), "stale"), 49));
@@ -152,7 +150,7 @@ fn a_login_that_fails_without_an_account_is_not_taken_for_a_part_of_another() {
 
 #[test]
 fn a_password_that_is_refused_untried_leaves_one_line_for_each_cause() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let names = ["a", "b", "c", "d", "e"].map(|name| slapd.add_user(name, "right"));
     let reading = Configuration::in_front_of(&slapd.endpoint()).section("directory", "");
     let proxy =
@@ -172,7 +170,7 @@ fn a_password_that_is_refused_untried_leaves_one_line_for_each_cause() {
 
 #[test]
 fn the_page_stops_saying_that_logins_work_when_one_has_failed() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let (dn, address) = (slapd.add_user("somebody", "right"), ports::free_address());
     let configuration = Configuration::in_front_of(&slapd.endpoint());
     let proxy = configuration.section("statusPage", &format!("address: '{address}'")).start();
@@ -190,7 +188,7 @@ fn the_page_stops_saying_that_logins_work_when_one_has_failed() {
 
 #[test]
 fn the_commands_find_the_file_that_run_finds() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let files = Scratch::new("default-file");
     let token = files.write("admin.token", "0123456789abcdef0123456789abcdef");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
@@ -212,7 +210,7 @@ fn check_warns_of_rights_that_the_address_of_the_proxy_has() {
     const WARNING: &str = "every client of the proxy gets that right";
     for (who, is_warned) in [("peername.ip=127.0.0.1", true), ("users", false)] {
         let access = vec!["to dn.base=\"\" by * read".to_owned(), format!("to * by {who} read by * auth")];
-        let Some(slapd) = Slapd::start(&Settings { access, ..Settings::default() }) else { return };
+        let slapd = Slapd::start(&Settings { access, ..Settings::default() });
         slapd.add_user("somebody", "right");
         let (status, output) = check(&Configuration::in_front_of(&slapd.endpoint()).start());
         assert_eq!((status, output.contains(WARNING)), (Some(0), is_warned), "{output}");
@@ -221,7 +219,7 @@ fn check_warns_of_rights_that_the_address_of_the_proxy_has() {
 
 #[test]
 fn check_warns_when_the_folder_of_the_state_file_is_missing() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let files = Scratch::new("state");
     let (key, state) = (files.write("hash.key", [7_u8, 8].repeat(16)), files.join("missing/state"));
     let cache = format!("keyFile: {}, stateFile: {}", key.display(), state.display());

@@ -23,7 +23,7 @@ fn proxy(slapd: &Slapd, server: SocketAddr, fields: &str) -> Proxy {
 
 #[test]
 fn a_classical_key_exchange_fits_into_one_packet_and_logs_in() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let first_record = |fields| {
         let firewall = TcpListener::bind(ports::free_address()).unwrap();
         let _proxy = proxy(slapd, firewall.local_addr().unwrap(), fields);
@@ -40,7 +40,7 @@ fn a_classical_key_exchange_fits_into_one_packet_and_logs_in() {
 
 #[test]
 fn a_client_gets_the_group_that_it_prefers_without_a_second_hello() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let address = proxy.ldaps().socket_address().to_string();
     for (groups, chosen) in [

@@ -10,7 +10,7 @@ use crate::transaction::Transaction;
 
 #[test]
 fn a_password_that_a_transaction_sets_works_from_the_commit_on() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let (front, dn) = (proxy.endpoint(), slapd.add_user("committed", "former"));
     assert_eq!(login(&front, &dn, "stale"), 49);
@@ -24,7 +24,7 @@ fn a_password_that_a_transaction_sets_works_from_the_commit_on() {
 
 #[test]
 fn an_aborted_transaction_forgets_nothing() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let (front, dn) = (proxy.endpoint(), slapd.add_user("aborted", "former"));
     assert_eq!(login(&front, &dn, "new"), 49);
@@ -43,11 +43,11 @@ mod slow {
 
     #[test]
     fn a_password_that_is_set_after_a_referral_works_within_the_first_ttl() {
-        let Some(provider) = Slapd::start(&Settings { provides_sync: true, ..Settings::default() }) else { return };
+        let provider = Slapd::start(&Settings { provides_sync: true, ..Settings::default() });
         let accounts =
             [("clear", "new"), ("hashed", HASHED)].map(|(uid, value)| (provider.add_user(uid, "former"), value));
         let copying = Settings { follows: Some(provider.endpoint()), refers_writes: true, ..Settings::default() };
-        let replica = Slapd::start(&copying).unwrap();
+        let replica = Slapd::start(&copying);
         let proxy = Configuration::in_front_of(&replica.endpoint()).start();
         let front = proxy.endpoint();
         for (dn, _) in &accounts {

@@ -46,7 +46,7 @@ fn start(front: &Front) -> Proxy {
 
 #[test]
 fn a_survey_that_a_login_had_no_time_for_does_not_fail_the_help_desk() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     // One survey is the proxy's own, and the other that of the first login.
     let surveys = Silence::new(2, |request| request.asks_for("ipaDomainLevel"));
     let front = Front::before(slapd.endpoint(), surveys.clone());
@@ -60,7 +60,7 @@ fn a_survey_that_a_login_had_no_time_for_does_not_fail_the_help_desk() {
 
 #[test]
 fn a_late_read_does_not_count_a_prevented_lockout_by_the_policy_of_other_accounts() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let strict = [
         ("objectClass", "device"),
         ("objectClass", "pwdPolicy"),

@@ -23,11 +23,11 @@ struct Host {
 }
 
 impl Host {
-    fn start() -> Option<Self> {
+    fn start() -> Self {
         let (files, old, new) = (Scratch::new("leavers"), new_hash_key(), new_hash_key());
         files.write("old", old);
         files.write("new", new);
-        Some(Self { site: Site::start(&Settings::default())?, files, old, new })
+        Self { site: Site::start(&Settings::default()), files, old, new }
     }
 
     fn with_keys(&self, key: &str, previous: Option<&str>) -> Configuration {
@@ -55,7 +55,7 @@ fn stop(mut proxy: Proxy) {
 
 #[test]
 fn only_deleting_the_file_removes_a_hash_and_a_rotation_makes_it_need_the_old_key() {
-    let Some(host) = Host::start() else { return };
+    let host = Host::start();
     let Host { site, old, new, .. } = &host;
     let proxy = guessing::start(&host.with_keys("old", None));
     let [leaver, stayer] = ["leaver", "stayer"].map(|user| site.add_known_account(user, &proxy.endpoint()));
@@ -80,7 +80,7 @@ fn only_deleting_the_file_removes_a_hash_and_a_rotation_makes_it_need_the_old_ke
 
 #[test]
 fn after_a_rotation_without_any_login_the_file_opens_with_the_new_key() {
-    let Some(host) = Host::start() else { return };
+    let host = Host::start();
     let proxy = guessing::start(&host.with_keys("old", None));
     let dn = host.site.add_known_account("idle", &proxy.endpoint());
     stop(proxy);
@@ -95,7 +95,7 @@ fn after_a_rotation_without_any_login_the_file_opens_with_the_new_key() {
 
 #[test]
 fn explain_does_not_call_a_password_good_that_was_lost_in_a_rotation() {
-    let Some(host) = Host::start() else { return };
+    let host = Host::start();
     let proxy = guessing::start(&host.with_keys("old", None));
     let front = proxy.endpoint();
     let [away, present] = ["away", "present"].map(|user| host.site.add_known_account(user, &front));

@@ -66,10 +66,10 @@ use every_directory::Quirks;
 
 /// A directory that tells a lock by the password policy control (`ppolicy_use_lockout`) and knows LDAPv2, unlike
 /// [`Slapd::shared`].
-fn directory() -> Option<&'static Slapd> {
-    static TELLING: OnceLock<Option<Slapd>> = OnceLock::new();
+fn directory() -> &'static Slapd {
+    static TELLING: OnceLock<Slapd> = OnceLock::new();
     let settings = Settings { shows_lockout: true, allows_version_2: true, ..Settings::default() };
-    TELLING.get_or_init(|| Slapd::start(&settings)).as_ref()
+    TELLING.get_or_init(|| Slapd::start(&settings))
 }
 
 const QUIRKS: Quirks = Quirks {

@@ -74,9 +74,7 @@ impl Site {
 
 #[test]
 fn the_page_of_the_commands_shows_their_real_output() {
-    if !packages::installed(&["/usr/sbin/slapd"]) {
-        return;
-    }
+    packages::require(&["/usr/sbin/slapd"]);
     let page = std::fs::read_to_string(repository().join(PAGE)).expect("the page");
     let real = with_real_output(&page);
     if masked(&real) == masked(&page) {
@@ -88,9 +86,7 @@ fn the_page_of_the_commands_shows_their_real_output() {
 
 #[test]
 fn the_script_for_trying_out_shows_why_slapd_did_not_start() {
-    if !packages::installed(&["/usr/sbin/slapd"]) {
-        return;
-    }
+    packages::require(&["/usr/sbin/slapd"]);
     let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
     let files = Scratch::new("try");
     let mut script = Command::new(repository().join("docs/try/openldap.sh"));

@@ -22,7 +22,7 @@ fn get(proxy: &Proxy, route: &str) -> Value {
 
 #[test]
 fn every_member_lists_a_stop_and_shows_that_the_guesses_go_on() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let files = Scratch::new("stops");
     let [attacked, other] = two_members(&protecting(&slapd, ""), &files);
     attacked.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
@@ -63,9 +63,7 @@ fn sign_in(proxy: &Proxy, page: SocketAddr, name: &str) -> String {
 #[test]
 fn with_exactly_the_printed_rule_people_are_found_and_can_sign_in() {
     let closed = "to * by anonymous auth by * none".to_owned();
-    let Some(mut slapd) = Slapd::start(&Settings { access: vec![closed.clone()], ..Settings::default() }) else {
-        return;
-    };
+    let mut slapd = Slapd::start(&Settings { access: vec![closed.clone()], ..Settings::default() });
     let reader = slapd.add_user("reader", RIGHT);
     let alice = slapd.add_user_with("alice", RIGHT, &[("displayName", "Alice Moreau")]);
     slapd.add_user_with("dave", RIGHT, &[("title", "help desk")]);
@@ -89,7 +87,7 @@ fn with_exactly_the_printed_rule_people_are_found_and_can_sign_in() {
 #[test]
 fn status_warns_while_accounts_cannot_be_read() {
     let closed = vec!["to * by anonymous auth by * none".to_owned()];
-    let Some(slapd) = Slapd::start(&Settings { access: closed, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { access: closed, ..Settings::default() });
     let reader = slapd.add_user("reader", RIGHT);
     for (password, remedy) in [("wrong", "the contents of directory.passwordFile"), (RIGHT, "(olcAccess): to attrs=")] {
         let reading = Reading::start(&slapd, &reader, password);
@@ -101,7 +99,7 @@ fn status_warns_while_accounts_cannot_be_read() {
 
 #[test]
 fn a_lock_that_the_directory_does_not_name_is_not_claimed() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("silently-locked", RIGHT);
     (0..3).for_each(|_| assert_eq!(login(&slapd.endpoint(), &dn, "wrong"), 49));

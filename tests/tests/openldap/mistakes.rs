@@ -62,10 +62,7 @@ pub(crate) fn works(upstream: &str) {
 
 #[test]
 fn each_mistake_is_reported_with_its_remedy() {
-    let Some(mut slapd) = Slapd::start(&Settings { names: vec!["ldap.corp.example".into()], ..Settings::default() })
-    else {
-        return;
-    };
+    let mut slapd = Slapd::start(&Settings { names: vec!["ldap.corp.example".into()], ..Settings::default() });
     let ca = slapd.authority().ca_file.clone();
     let ca = ca.display();
     let stranger = Scratch::new("stranger");
@@ -123,7 +120,7 @@ mod slow {
     /// Self-signed, of version 1, expired, for another name; over each version of TLS.
     #[test]
     fn a_pinned_certificate_is_accepted_whatever_it_is_and_no_other() {
-        let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
+        let mut slapd = Slapd::start(&Settings::default());
         let dn = slapd.add_user("pinned", "right");
         let secure = slapd.ldaps().socket_address();
         let folder = slapd.authority().ca_file.parent().expect("a folder").to_owned();

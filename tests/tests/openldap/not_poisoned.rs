@@ -50,7 +50,7 @@ fn the_refusal_of_an_expired_password_is_not_remembered() {
 /// FreeIPA sends that control for a wrong password, also without a text.
 #[test]
 fn nor_is_it_remembered_if_it_has_the_netscape_control() {
-    let Some(slapd) = Slapd::start(&Settings { sends_netscape_controls: true, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { sends_netscape_controls: true, ..Settings::default() });
     for asks in ["Auto", "Never"] {
         let fields = format!("requestPasswordPolicy: {asks}");
         let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", &fields).start();
@@ -67,7 +67,7 @@ fn nor_is_it_remembered_if_it_has_the_netscape_control() {
 /// is refused for `firstTTLSeconds` after the unlock at most.
 #[test]
 fn after_a_silent_lock_an_unlock_at_the_server_works_within_the_first_ttl() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "firstTTLSeconds: 1").start();
     let dn = slapd.add_user("locked-silently", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
@@ -81,7 +81,7 @@ fn after_a_silent_lock_an_unlock_at_the_server_works_within_the_first_ttl() {
 /// An unlock that passes through the proxy is seen.
 #[test]
 fn after_a_silent_lock_an_unlock_through_the_proxy_works_at_once() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("unlocked-through", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
@@ -96,7 +96,7 @@ fn after_a_silent_lock_an_unlock_through_the_proxy_works_at_once() {
 
 #[test]
 fn a_password_that_must_be_changed_reaches_the_directory_every_time() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("must-change", "right");
     slapd.modify(&dn, &[(Change::Replace, "pwdReset", &[b"TRUE"])]);
@@ -112,7 +112,7 @@ fn a_password_that_must_be_changed_reaches_the_directory_every_time() {
 
 #[test]
 fn an_empty_password_costs_no_failure() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("empty", "right");
     never_from_the_cache(slapd, &proxy.endpoint(), &dn, "", 53);
@@ -121,7 +121,7 @@ fn an_empty_password_costs_no_failure() {
 
 #[test]
 fn reject_unauthenticated_keeps_an_empty_password_from_the_directory() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "rejectUnauthenticated: true").start();
     let dn = slapd.add_user("empty-refused", "right");
     for _ in 0..3 {
@@ -134,7 +134,7 @@ fn reject_unauthenticated_keeps_an_empty_password_from_the_directory() {
 
 #[test]
 fn a_malformed_name_reaches_the_directory_every_time() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     for attempt in 1..=3 {
         assert_eq!(login(&proxy.endpoint(), "no-dn-at-all", "right"), 34);
@@ -146,7 +146,7 @@ fn a_malformed_name_reaches_the_directory_every_time() {
 /// known about the password.
 #[test]
 fn the_refusal_of_an_unknown_critical_control_is_not_remembered() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("critical", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "wrong"), 49);
@@ -166,7 +166,7 @@ fn the_refusal_of_an_unknown_critical_control_is_not_remembered() {
 /// A password policy control that is malformed (slapd takes no value) is the directory's to refuse.
 #[test]
 fn a_malformed_password_policy_control_is_not_answered_from_the_cache() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("pp-with-value", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "wrong"), 49);
@@ -180,7 +180,7 @@ fn a_malformed_password_policy_control_is_not_answered_from_the_cache() {
 
 #[test]
 fn a_refused_bind_of_version_2_does_not_keep_the_right_password_out() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("historical", "right");
     for _ in 0..2 {
@@ -192,7 +192,7 @@ fn a_refused_bind_of_version_2_does_not_keep_the_right_password_out() {
 /// SASL PLAIN failures say 49, and are no simple bind.
 #[test]
 fn sasl_plain_reaches_the_directory_every_time() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     slapd.add_user("plain-sasl", "right");
     let bind = |password: &str| {
@@ -214,7 +214,7 @@ fn sasl_plain_reaches_the_directory_every_time() {
 /// is the proxy: a client must not become what the proxy may be.
 #[test]
 fn sasl_external_never_lends_the_proxys_identity() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let mut direct = slapd.unix().connect();
     assert_eq!(direct.ask(&request::bind_sasl("EXTERNAL", Some(b""))).code(), 0);
     let (group, user) = (rustix::process::getegid().as_raw(), rustix::process::geteuid().as_raw());
@@ -236,7 +236,7 @@ fn sasl_external_never_lends_the_proxys_identity() {
 /// sees none, in a forwarded answer as in a replay, and one that did sees the directory's own.
 #[test]
 fn password_policy_response_goes_to_those_who_asked() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let policy = request::control(PASSWORD_POLICY, false, None);
     let ask = |dn: &str, password: &str, asks: bool| -> Frame {

@@ -14,7 +14,7 @@ const HASTY: &str = "connectTimeoutSeconds: 1, requestTimeoutSeconds: 1";
 /// nothing is answered.
 #[test]
 fn a_frozen_directory_locks_nobody() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let with = |policy| Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy);
     let proxy = with(PATIENT).start();
     let dn = slapd.add_user("frozen", "right");
@@ -37,7 +37,7 @@ fn a_frozen_directory_locks_nobody() {
 
 #[test]
 fn no_password_is_sent_to_a_server_with_an_untrusted_certificate() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let scratch = Scratch::new("foreign");
     let foreign = Authority::new(scratch.path()).ca_file;
     let dn = slapd.add_user("untrusted", "right");
@@ -61,7 +61,7 @@ fn no_password_is_sent_to_a_server_with_an_untrusted_certificate() {
 /// The proxy shows a certificate of its own where the directory asks for one.
 #[test]
 fn a_directory_that_demands_a_client_certificate_works_only_with_one() {
-    let Some(slapd) = Slapd::start(&Settings { demands_certificates: true, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { demands_certificates: true, ..Settings::default() });
     let dn = slapd.add_user("with-certificate", "right");
     let checked = format!("{PATIENT}, healthCheck: {{intervalSeconds: 1}}");
     let without = Configuration::in_front_of(&slapd.ldaps()).section("upstreamPolicy", &checked).start();

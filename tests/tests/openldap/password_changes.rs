@@ -14,7 +14,7 @@ use super::every_directory::stale_password::too_early;
 /// what comes back sooner is refused no longer than `firstTTLSeconds`.
 #[test]
 fn a_password_changed_back_and_forth_at_the_server_is_accepted_each_time() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "firstTTLSeconds: 1").start();
     let front = proxy.endpoint();
     let dn = slapd.add_user("back-and-forth", "a");
@@ -30,7 +30,7 @@ fn a_password_changed_back_and_forth_at_the_server_is_accepted_each_time() {
 
 #[test]
 fn a_reset_under_another_spelling_of_the_dn_works_at_once() {
-    let Some((slapd, proxy)) = setting() else { return };
+    let (slapd, proxy) = setting();
     let front = proxy.endpoint();
     let dn = too_early(slapd, &front, "by-admin-modify");
     let mut admin = front.connect();
@@ -44,7 +44,7 @@ fn a_reset_under_another_spelling_of_the_dn_works_at_once() {
 /// A change that the directory refused changes nothing: the stale password stays in the cache.
 #[test]
 fn a_refused_change_forgets_nothing() {
-    let Some((slapd, proxy)) = setting() else { return };
+    let (slapd, proxy) = setting();
     let front = proxy.endpoint();
     let dn = too_early(slapd, &front, "refused");
     let other = slapd.add_user("refused-other", "other");
@@ -59,7 +59,7 @@ fn a_refused_change_forgets_nothing() {
 
 #[test]
 fn a_new_password_reaches_every_spelling_that_the_directory_takes() {
-    let Some((slapd, proxy)) = setting() else { return };
+    let (slapd, proxy) = setting();
     let (front, dn) = (proxy.endpoint(), slapd.add_user("jürgen ωμέγα", "old"));
     let spellings = ["JÜRGEN ΩΜΈΓΑ", "jürgen ωμέγα", "Jürgen   ωμέγα"].map(Slapd::dn);
     assert_eq!(spellings.each_ref().map(|name| login(&front, name, "new")), [49; 3]);
@@ -71,7 +71,7 @@ fn a_new_password_reaches_every_spelling_that_the_directory_takes() {
 
 #[test]
 fn an_account_that_is_added_or_renamed_through_the_proxy_logs_in_at_once() {
-    let Some((_slapd, proxy)) = setting() else { return };
+    let (_slapd, proxy) = setting();
     let front = proxy.endpoint();
     let mut admin = crowd::log_in(&front, ADMIN, ADMIN_PASSWORD);
     let [added, renamed] = ["early\\, added", "early-renamed"].map(Slapd::dn);

@@ -19,8 +19,8 @@ cn: none
 pwdAttribute: userPassword
 ";
 
-fn fixture(users: usize) -> Option<(Slapd, Proxy, Vec<String>)> {
-    let slapd = Slapd::start(&Settings { entries: NO_LOCKOUT.to_owned(), ..Settings::default() })?;
+fn fixture(users: usize) -> (Slapd, Proxy, Vec<String>) {
+    let slapd = Slapd::start(&Settings { entries: NO_LOCKOUT.to_owned(), ..Settings::default() });
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "firstTTLSeconds: 1").start();
     let policy = [("pwdPolicySubentry", "cn=none,ou=policies,dc=example,dc=org")];
     let users: Vec<String> =
@@ -28,7 +28,7 @@ fn fixture(users: usize) -> Option<(Slapd, Proxy, Vec<String>)> {
     for dn in &users {
         assert_eq!(login(&proxy.endpoint(), dn, "right"), 0);
     }
-    Some((slapd, proxy, users))
+    (slapd, proxy, users)
 }
 
 fn set_password(slapd: &Slapd, dn: &str, value: &str) {
@@ -42,7 +42,7 @@ fn distrusted(proxy: &Proxy) -> bool {
 /// A site of six people, and a service whose password slapd has itself.
 #[test]
 fn nobody_is_shut_out_after_an_outage() {
-    let Some((slapd, proxy, users)) = fixture(6) else { return };
+    let (slapd, proxy, users) = fixture(6);
     let front = proxy.endpoint();
     // Somebody tries another password before anybody can tell that something is wrong.
     for dn in &users {
@@ -74,7 +74,7 @@ fn nobody_is_shut_out_after_an_outage() {
 /// Many passwords are changed on one day, and everybody's old devices fail at once: the others log in.
 #[test]
 fn a_day_of_changed_passwords_is_no_outage() {
-    let Some((slapd, proxy, users)) = fixture(30) else { return };
+    let (slapd, proxy, users) = fixture(30);
     let front = proxy.endpoint();
     let (changed, others) = users.split_at(8);
     for dn in changed {
@@ -98,7 +98,7 @@ fn used_one_time_codes_are_no_outage() {
         "dn: ou=codes,{SUFFIX}\nobjectClass: organizationalUnit\nobjectClass: oathHOTPParams\nou: codes\n\
          oathOTPLength: 6\noathHOTPLookAhead: 0\noathHMACAlgorithm: 1.2.840.113549.2.7\n"
     );
-    let Some(slapd) = Slapd::start(&Settings { entries, checks_codes: true, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { entries, checks_codes: true, ..Settings::default() });
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let front = proxy.endpoint();
     let users = ["a", "b", "c", "d"].map(|uid| slapd.add_user(uid, "right"));

@@ -30,11 +30,11 @@ fn wait_for_access(reading: &Reading, upstream: usize, reason: &str) {
     wait::until_true(reason, PATIENCE, || reading.access_at(upstream)["reason"] == reason);
 }
 
-fn with_reader(password: &str) -> Option<Slapd> {
-    let slapd = Slapd::start(&Settings::default())?;
+fn with_reader(password: &str) -> Slapd {
+    let slapd = Slapd::start(&Settings::default());
     slapd.add_user("reader", password);
     slapd.add_user("alice", "right");
-    Some(slapd)
+    slapd
 }
 
 fn guesses_lock_nobody(reading: &Reading, primary: &Slapd) {
@@ -46,8 +46,8 @@ fn guesses_lock_nobody(reading: &Reading, primary: &Slapd) {
 #[test]
 fn empty_standbys_leave_the_accounts_of_the_primary_protected() {
     let closed = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
-    let Some(primary) = with_reader(PASSWORD) else { return };
-    let standbys = [Settings::default(), closed].map(|it| Slapd::start(&Settings { is_empty: true, ..it }).unwrap());
+    let primary = with_reader(PASSWORD);
+    let standbys = [Settings::default(), closed].map(|it| Slapd::start(&Settings { is_empty: true, ..it }));
     let reading =
         reading(&[(standbys[0].endpoint(), 1), (standbys[1].endpoint(), 1), (primary.endpoint(), 0)], PASSWORD);
     wait_for_access(&reading, 2, "Readable");
@@ -60,7 +60,7 @@ fn empty_standbys_leave_the_accounts_of_the_primary_protected() {
 
 #[test]
 fn a_standby_with_another_password_fails_once_and_leaves_the_primary_protected() {
-    let (Some(primary), Some(standby)) = (with_reader(PASSWORD), with_reader("former")) else { return };
+    let (primary, standby) = (with_reader(PASSWORD), with_reader("former"));
     let reading = reading(&[(standby.endpoint(), 1), (primary.endpoint(), 0)], PASSWORD);
     wait_for_access(&reading, 1, "Readable");
     guesses_lock_nobody(&reading, &primary);
@@ -72,7 +72,7 @@ fn a_standby_with_another_password_fails_once_and_leaves_the_primary_protected()
 fn a_wrong_password_fails_twice_at_any_number_of_servers_with_one_counter() {
     let closed = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
     for settings in [Settings::default(), closed] {
-        let Some(slapd) = Slapd::start(&settings) else { return };
+        let slapd = Slapd::start(&settings);
         let reader = slapd.add_user("reader", PASSWORD);
         let reading = reading(&[0; 5].map(|priority| (slapd.endpoint(), priority)), "wrong");
         (0..5).for_each(|upstream| wait_for_access(&reading, upstream, "CredentialsRefused"));
@@ -103,7 +103,7 @@ impl Script for Meeting {
 
 #[test]
 fn logins_of_the_reader_account_do_not_wait_for_each_other() {
-    let Some(slapd) = with_reader(PASSWORD) else { return };
+    let slapd = with_reader(PASSWORD);
     let names: Vec<String> =
         (0..3 * WITH_OTHERS).map(|number| slapd.add_user(&format!("u{number}"), "right")).collect();
     let meeting = Arc::new(Meeting::default());
@@ -122,7 +122,7 @@ fn logins_of_the_reader_account_do_not_wait_for_each_other() {
 
 #[test]
 fn a_password_that_was_changed_at_a_quiet_time_fails_once_under_a_rush() {
-    let Some(slapd) = with_reader(PASSWORD) else { return };
+    let slapd = with_reader(PASSWORD);
     let (reader, reading) = (Slapd::dn("reader"), reading(&[(slapd.endpoint(), 0)], PASSWORD));
     let names: Vec<String> = (0..20).map(|number| slapd.add_user(&format!("u{number}"), "right")).collect();
     wait_for_access(&reading, 0, "Readable");
@@ -143,7 +143,7 @@ mod slow {
 
     #[test]
     fn a_server_that_was_empty_is_read_once_it_has_its_entries() {
-        let Some(slapd) = Slapd::start(&Settings { is_empty: true, ..Settings::default() }) else { return };
+        let slapd = Slapd::start(&Settings { is_empty: true, ..Settings::default() });
         let reading = reading(&[(slapd.endpoint(), 0)], PASSWORD);
         wait_for_access(&reading, 0, "CredentialsRefused");
         slapd.fill();

@@ -16,9 +16,7 @@ const FIRST_TTL: &str = "firstTTLSeconds: 1";
 
 #[test]
 fn a_new_password_is_right_soon_after_the_replica_has_it() {
-    let (Some(replica), Some(portal)) = (Slapd::start(&Settings::default()), Slapd::start(&Settings::default())) else {
-        return;
-    };
+    let (replica, portal) = (Slapd::start(&Settings::default()), Slapd::start(&Settings::default()));
     let proxy = Configuration::default()
         .upstream("replica", &replica.endpoint(), "priority: 0")
         .upstream("portal", &portal.endpoint(), "priority: 1")
@@ -45,9 +43,7 @@ fn a_new_password_is_right_soon_after_the_replica_has_it() {
 /// A password that is wrong for good costs one attempt more, and no third.
 #[test]
 fn a_wrong_password_is_asked_about_twice() {
-    let (Some(one), Some(other)) = (Slapd::start(&Settings::default()), Slapd::start(&Settings::default())) else {
-        return;
-    };
+    let (one, other) = (Slapd::start(&Settings::default()), Slapd::start(&Settings::default()));
     let proxy = Configuration::default()
         .upstream("one", &one.endpoint(), "priority: 0")
         .upstream("other", &other.endpoint(), "priority: 1")
@@ -73,10 +69,10 @@ mod slow {
     /// The proxy refuses the new password because it came too early, but only until the replica has it.
     #[test]
     fn with_account_state_a_new_password_is_right_as_soon_as_the_replica_has_it() {
-        let Some(provider) = Slapd::start(&Settings { provides_sync: true, ..Settings::default() }) else { return };
+        let provider = Slapd::start(&Settings { provides_sync: true, ..Settings::default() });
         let dn = provider.add_user("early", "old");
         let follows = Some(provider.endpoint());
-        let Some(replica) = Slapd::start(&Settings { follows, ..Settings::default() }) else { return };
+        let replica = Slapd::start(&Settings { follows, ..Settings::default() });
         wait::until_true("the replica to have the account", PATIENCE, || login(&replica.endpoint(), &dn, "old") == 0);
         // OpenLDAP shows that changes can be read only if there was one.
         provider.modify(&provider.add_user("other", "former"), &[(Change::Replace, "userPassword", &[b"present"])]);

@@ -9,7 +9,7 @@ use bindproxy_tests::{process, reading};
 
 #[test]
 fn the_advised_command_resets_the_count_and_lets_her_in() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let dn = site.add_account("alice");
     guess(&site.slapd.endpoint(), &dn, 0..4);

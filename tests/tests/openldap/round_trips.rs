@@ -14,14 +14,14 @@ use bindproxy_tests::wait::{self, PATIENCE};
 /// Longer than `checkSeconds`, and than any connection may be idle without being probed.
 const REST: Duration = Duration::from_millis(2_200);
 
-fn slapd() -> Option<Slapd> {
-    let slapd = Slapd::start(&Settings::default())?;
+fn slapd() -> Slapd {
+    let slapd = Slapd::start(&Settings::default());
     slapd.add_user("reader", "reader-password");
     // OpenLDAP shows that changes and failures can be read only if there was one.
     let changed = slapd.add_user("changed", "former");
     slapd.modify(&changed, &[(Change::Replace, "userPassword", &[b"present"])]);
     assert_eq!(login(&slapd.endpoint(), &changed, "former"), 49);
-    Some(slapd)
+    slapd
 }
 
 fn with_soft_lockout(configuration: Configuration) -> Reading {
@@ -49,7 +49,7 @@ fn operations(slapd: &Slapd, start: usize) -> Vec<String> {
 
 #[test]
 fn each_kind_of_login_sends_only_the_expected_operations() {
-    let Some(slapd) = slapd() else { return };
+    let slapd = slapd();
     let policy = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60, healthCheck: {enabled: false}";
     let plain = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy);
     let (defaults, protected) = (plain.start(), with_soft_lockout(plain));
@@ -136,7 +136,7 @@ mod slow {
     /// they also need those that have been idle for longer.
     #[test]
     fn typing_errors_after_some_logins_take_two_round_trips() {
-        let Some(slapd) = slapd() else { return };
+        let slapd = slapd();
         let accounts = ["a", "b", "c"].map(|user| slapd.add_user(user, "right"));
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let reading = with_soft_lockout(Configuration::in_front_of(&network.endpoint()));
@@ -152,7 +152,7 @@ mod slow {
 
     #[test]
     fn no_pause_adds_a_round_trip_to_a_login_that_reads_its_account() {
-        let Some(slapd) = slapd() else { return };
+        let slapd = slapd();
         let [usual, mistyping, new] = ["usual", "mistyping", "new"].map(|user| slapd.add_user(user, "right"));
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let reading = without_checks(&network, true);
@@ -178,7 +178,7 @@ mod slow {
         for (forgotten, reuses_connections) in
             [(Forgotten::Dropped, true), (Forgotten::Reset, true), (Forgotten::Dropped, false)]
         {
-            let Some(slapd) = slapd() else { return };
+            let slapd = slapd();
             let logins = [("wrong", 49), ("right", 0)]
                 .map(|(password, code)| (slapd.add_user(password, "right"), password, code));
             let firewall = Forwarder::start(slapd.endpoint().socket_address());
@@ -197,7 +197,7 @@ mod slow {
 
     #[test]
     fn each_kind_of_login_stays_within_its_round_trips_to_a_distant_server() {
-        let Some(slapd) = slapd() else { return };
+        let slapd = slapd();
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let reading = with_soft_lockout(Configuration::in_front_of(&network.endpoint()));
         let (front, dn) = (reading.proxy.endpoint(), slapd.add_user("far", "right"));
@@ -226,7 +226,7 @@ mod slow {
 
     #[test]
     fn guesses_that_are_answered_before_their_count_lock_nobody() {
-        let Some(slapd) = slapd() else { return };
+        let slapd = slapd();
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let reading = with_soft_lockout(Configuration::in_front_of(&network.endpoint()));
         let (front, dn) = (reading.proxy.endpoint(), slapd.add_user("guessed", "right"));
@@ -243,7 +243,7 @@ mod slow {
 
     #[test]
     fn a_connection_that_a_firewall_has_forgotten_costs_no_login() {
-        let Some(slapd) = slapd() else { return };
+        let slapd = slapd();
         let dn = slapd.add_user("forgotten", "right");
         let firewall = Forwarder::start(slapd.endpoint().socket_address());
         firewall.forget_after(Duration::from_secs(7), Forgotten::Dropped);

@@ -23,7 +23,7 @@ pub(crate) fn caching(slapd: &Slapd, fields: &str) -> Proxy {
 #[test]
 fn nobody_sees_what_another_one_was_allowed_to_read() {
     let access = ["to attrs=mobile by self read by * none", "to * by * read"].map(str::to_owned).to_vec();
-    let Some(slapd) = Slapd::start(&Settings { access, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { access, ..Settings::default() });
     let proxy = caching(&slapd, EVERYTHING);
     let other = slapd.add_user("other", "right");
     for (number, order) in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]].iter().enumerate() {
@@ -42,7 +42,7 @@ fn nobody_sees_what_another_one_was_allowed_to_read() {
 
 #[test]
 fn sasl_sessions_and_users_who_must_change_their_password_are_not_served() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let (group, proxy) = (Group::add(slapd, "cache-restricted"), caching(slapd, &rules("")));
     let mut earlier = group.client(&proxy.endpoint());
     group.until_cached(&mut earlier, slapd);
@@ -63,7 +63,7 @@ fn a_hidden_root_dse_does_not_hide_who_must_change_the_password() {
         "access to dn.base=\"\" by users read",
         "access to attrs=supportedControl by users read\naccess to * by * read",
     ] {
-        let Some(slapd) = Slapd::start(&Settings { global, ..Settings::default() }) else { return };
+        let slapd = Slapd::start(&Settings { global, ..Settings::default() });
         let (group, proxy) = (Group::add(&slapd, "cache-hidden"), caching(&slapd, &rules("")));
         wait::until_true("a health check", wait::PATIENCE, || slapd.logged(" SRCH attr=supportedControl") > 0);
         group.until_cached(&mut group.client(&proxy.endpoint()), &slapd);
@@ -76,7 +76,7 @@ fn a_hidden_root_dse_does_not_hide_who_must_change_the_password() {
 #[test]
 fn a_failover_keeps_answers_but_not_beyond_their_time() {
     const TTL: Duration = Duration::from_secs(3);
-    let (Some(mut first), Some(second)) = (Slapd::start(&Settings::default()), Slapd::shared()) else { return };
+    let (mut first, second) = (Slapd::start(&Settings::default()), Slapd::shared());
     let [group, _] = [&first, second].map(|slapd| Group::add(slapd, "cache-failover"));
     let proxy = Configuration::default()
         .upstream("first", &first.endpoint(), "priority: 0")
@@ -102,7 +102,7 @@ fn a_failover_keeps_answers_but_not_beyond_their_time() {
 /// slapd answers the write at once, and carries it out at the end.
 #[test]
 fn the_commit_of_a_transaction_invalidates_cached_answers() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let (group, proxy) = (Group::add(&slapd, "cache-transaction"), caching(&slapd, &rules("")));
     let [writer, mut reader] = [(); 2].map(|()| group.client(&proxy.endpoint()));
     let mut transaction = Transaction::start(writer);
@@ -115,7 +115,7 @@ fn the_commit_of_a_transaction_invalidates_cached_answers() {
 
 #[test]
 fn a_write_under_a_security_layer_is_seen_unless_such_clients_are_said_to_only_read() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     for (name, setting, members) in [("cache-sealed", "", 2), ("cache-reading", "sealedClients: OnlyRead,", 1)] {
         let (group, proxy) = (Group::add(slapd, name), caching(slapd, &format!("{setting} {}", rules(""))));
         let mut reader = proxy.endpoint().connect();
@@ -129,7 +129,7 @@ fn a_write_under_a_security_layer_is_seen_unless_such_clients_are_said_to_only_r
 
 #[test]
 fn only_what_a_rule_takes_is_kept_and_explain_says_which() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let group = Group::add(slapd, "cache-rules");
     let without = Configuration::in_front_of(&slapd.endpoint());
     let fields = format!("identities: ['{}'], attributes: [cn, memberUid]", group.reader.to_uppercase());
@@ -166,7 +166,7 @@ fn only_what_a_rule_takes_is_kept_and_explain_says_which() {
 /// Otherwise any client could decide what all others of its identity are told.
 #[test]
 fn two_searches_with_one_message_id_leave_no_false_answer() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = caching(slapd, &rules(""));
     let other = request::message(7, &request::search(SUFFIX, Scope::Base, &request::present("dc"), &[], 0));
     for round in 0..8 {
@@ -182,7 +182,7 @@ fn two_searches_with_one_message_id_leave_no_false_answer() {
 
 #[test]
 fn a_login_that_was_not_asked_about_its_password_is_not_served_after_a_reload() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let (group, plain) = (Group::add(slapd, "cache-unchecked"), Configuration::in_front_of(&slapd.endpoint()));
     let proxy = plain.clone().section("cache", "requestPasswordPolicy: Never").start();
     let mut earlier = group.client(&proxy.endpoint());

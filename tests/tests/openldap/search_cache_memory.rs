@@ -21,7 +21,7 @@ fn no_password_and_no_hash_stays_in_memory() {
     const HASH: &str = "{SSHA}a-hash-that-must-not-stay";
     const PASSWORD: &str = "a-password-that-must-not-stay";
     const NOTE: &str = "a-note-that-stays-in-the-cache";
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let add = |number| slapd.add_user_with(&format!("hashed-{number}"), HASH, &[("description", NOTE)]);
     let users: Vec<String> = (0..20).map(add).collect();
     let person = slapd.add_user("person", PASSWORD);
@@ -81,7 +81,7 @@ mod slow {
         const AT_ONCE: u32 = 50;
         let filters = std::env::var("BINDPROXY_TESTS_FILTERS").map_or(30_000, |number| number.parse::<u32>().unwrap());
         let max_bytes = u64::from(filters) * 64;
-        let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+        let slapd = Slapd::start(&Settings::default());
         let (group, proxy) =
             (Group::add(&slapd, "in-use"), caching(&slapd, &format!("maxBytes: {max_bytes}, {EVERYTHING}")));
         let mut client = group.client(&proxy.endpoint());

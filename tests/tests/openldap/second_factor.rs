@@ -81,7 +81,7 @@ fn log_in(front: &Endpoint, service: &str, people: &[String]) -> Vec<u32> {
 
 #[test]
 fn every_person_is_asked_for_the_second_factor_as_without_the_proxy() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let gateway = Gateway::before(slapd);
     let service = slapd.add_user("gateway-service", "service");
     let people: Vec<_> = (0..12).map(|number| slapd.add_user(&format!("gateway-{number}"), "right")).collect();
@@ -97,7 +97,7 @@ fn every_person_is_asked_for_the_second_factor_as_without_the_proxy() {
 
 #[test]
 fn a_refusal_from_the_cache_makes_no_later_bind_the_first_and_ends_the_login() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let gateway = Gateway::before(slapd);
     let proxy = gateway.proxy(|configuration| configuration);
     let [stale, person] = ["gateway-stale", "gateway-after-stale"].map(|user| slapd.add_user(user, "right"));
@@ -113,7 +113,7 @@ fn a_refusal_from_the_cache_makes_no_later_bind_the_first_and_ends_the_login() {
 
 #[test]
 fn a_client_gets_no_second_connection() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let gateway = Gateway::before(slapd);
     let proxy = gateway.proxy(|configuration| configuration);
     let person = slapd.add_user("gateway-thrice", "right");
@@ -126,7 +126,7 @@ fn a_client_gets_no_second_connection() {
 
 #[test]
 fn after_an_ldapv2_or_a_failed_sasl_bind_a_client_searches_anonymously_as_it_does_directly() {
-    let Some(slapd) = Slapd::start(&Settings { allows_version_2: true, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { allows_version_2: true, ..Settings::default() });
     let dn = slapd.add_user("alice", "right");
     let proxy =
         Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", "reuseConnections: false").start();

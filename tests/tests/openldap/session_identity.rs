@@ -13,7 +13,7 @@ use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 /// answers from memory the upstream connection would still be somebody.
 #[test]
 fn a_locally_answered_failure_makes_the_connection_anonymous() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("identity", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "stale"), 49);
@@ -31,7 +31,7 @@ fn a_locally_answered_failure_makes_the_connection_anonymous() {
 /// A session never inherits what another one was on the same pooled upstream connection.
 #[test]
 fn a_new_session_is_anonymous_on_a_reused_upstream_connection() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", "maxConnections: 1").start();
     let dn = slapd.add_user("inherited", "right");
     for _ in 0..3 {
@@ -47,7 +47,7 @@ fn a_new_session_is_anonymous_on_a_reused_upstream_connection() {
 /// A login is the first request on its connection, which may then still have the identity of the proxy's certificate.
 #[test]
 fn after_a_failed_login_with_the_proxys_certificate_an_anonymous_bind_precedes_the_next_client() {
-    let Some(slapd) = Slapd::start(&Settings { demands_certificates: true, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { demands_certificates: true, ..Settings::default() });
     let dn = slapd.add_user("mistypes", "right");
     let upstream = Endpoint { identity: Some(slapd.authority().client("proxy", "bindproxy")), ..slapd.ldaps() };
     let policy = "maxConnections: 1, connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 60}";
@@ -73,7 +73,7 @@ fn after_a_failed_login_with_the_proxys_certificate_an_anonymous_bind_precedes_t
 
 #[test]
 fn an_anonymous_bind_ends_an_identity() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("reset", "right");
     let mut connection = proxy.endpoint().connect();
@@ -86,7 +86,7 @@ fn an_anonymous_bind_ends_an_identity() {
 /// the connection, also when the bind is answered from the cache.
 #[test]
 fn requests_pipelined_after_a_bind_wait_for_its_answer() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("pipelined", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "stale"), 49);
@@ -112,7 +112,7 @@ fn requests_pipelined_after_a_bind_wait_for_its_answer() {
 /// and go on.
 #[test]
 fn one_connection_can_alternate_between_searches_and_user_binds() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let service = slapd.add_user("service", "service");
     let dn = slapd.add_user("customer", "right");
@@ -131,7 +131,7 @@ fn one_connection_can_alternate_between_searches_and_user_binds() {
 /// The proxy gives them a second for their answers.
 #[test]
 fn operations_outstanding_before_a_bind_are_answered() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("outstanding", "right");
     let search = request::search(SUFFIX, Scope::Subtree, &request::equals("uid", "outstanding"), &["uid"], 0);
@@ -152,7 +152,7 @@ fn operations_outstanding_before_a_bind_are_answered() {
 /// identity through the proxy: neither the client that was refused nor the next one.
 #[test]
 fn a_refused_expired_password_gives_no_identity() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let dn = slapd.add_user("identity-expired", "right");
     slapd.modify(&dn, &[(Change::Replace, "pwdChangedTime", &[b"20200101000000Z"])]);
     let mut direct = slapd.endpoint().connect();
@@ -173,7 +173,7 @@ fn a_refused_expired_password_gives_no_identity() {
 /// slapd keeps the text of a failed SASL bind with the connection and adds it to later answers.
 #[test]
 fn the_text_of_a_failed_sasl_bind_reaches_no_other_client() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", "maxConnections: 1").start();
     slapd.add_user("told", "right");
     let wrong = request::bind_sasl("PLAIN", Some(b"\0told\0wrong"));
@@ -188,7 +188,7 @@ fn the_text_of_a_failed_sasl_bind_reaches_no_other_client() {
 /// slapd forgets a login in clear text when TLS starts.
 #[test]
 fn start_tls_ends_a_login() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("before-tls", "right");
     for secured in [slapd.start_tls(), proxy.start_tls()] {
@@ -204,7 +204,7 @@ fn start_tls_ends_a_login() {
 /// connection nor the exchange.
 #[test]
 fn an_abandon_inside_a_sasl_exchange_ends_nothing() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     slapd.add_user("abandons", "right");
     let mut connection = proxy.endpoint().connect();

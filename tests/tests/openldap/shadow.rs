@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 use super::every_directory::settled;
 
 /// A directory that locks after 100 failures, so that it goes on counting.
-fn patient_directory() -> Option<Slapd> {
-    let slapd = Slapd::start(&Settings::default())?;
+fn patient_directory() -> Slapd {
+    let slapd = Slapd::start(&Settings::default());
     slapd.modify("cn=default,ou=policies,dc=example,dc=org", &[(Change::Replace, "pwdMaxFailure", &[b"100"])]);
-    Some(slapd)
+    slapd
 }
 
 /// What `report` says, after a look at its text.
@@ -34,7 +34,7 @@ fn counted(proxy: &Proxy, would: &str, result: &str) -> f64 {
 
 #[test]
 fn an_old_password_reaches_the_directory_each_time() {
-    let Some(slapd) = patient_directory() else { return };
+    let slapd = patient_directory();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "mode: Shadow").start();
     let front = proxy.endpoint();
     let dn = slapd.add_user("in-shadow", "right");
@@ -59,9 +59,7 @@ fn an_old_password_reaches_the_directory_each_time() {
 /// slapd locks after three failures.
 #[test]
 fn the_report_says_which_lockouts_would_not_have_happened() {
-    let Some((directory, reading)) = settled::start(&[("cache", "mode: Shadow")]) else {
-        return;
-    };
+    let (directory, reading) = settled::start(&[("cache", "mode: Shadow")]);
     let lockouts = || report(&reading.proxy)["shadow"]["lockouts"].clone();
     wait::until_true("the policy to be read", PATIENCE, || lockouts().is_object());
     for (user, passwords, expected) in [
@@ -80,7 +78,7 @@ fn the_report_says_which_lockouts_would_not_have_happened() {
 
 #[test]
 fn prevented_lockouts_are_counted() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let policy = "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0";
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("lockoutPolicy", policy).start();
     let total = || report(&proxy)["total"].clone();
@@ -98,7 +96,7 @@ fn prevented_lockouts_are_counted() {
 /// The clients of one listener try it, while those of the other are protected.
 #[test]
 fn a_listener_has_a_mode_of_its_own() {
-    let Some(slapd) = patient_directory() else { return };
+    let slapd = patient_directory();
     let address = bindproxy_tests::ports::free_address();
     let proxy = Configuration::in_front_of(&slapd.endpoint())
         .listener(&format!("name: trial, address: \"{address}\", cacheMode: Shadow"))

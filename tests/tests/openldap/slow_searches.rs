@@ -45,7 +45,7 @@ fn start(front: &Front) -> Proxy {
 
 #[test]
 fn a_slow_search_finds_the_person() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let front = Front::before(slapd.endpoint(), Arc::new(Search::Slow));
     let (_, explained) = ask(&start(&front), "Alice Moreau");
     assert_eq!(explained["person"]["login"], "alice", "{explained}");
@@ -53,7 +53,7 @@ fn a_slow_search_finds_the_person() {
 
 #[test]
 fn a_search_that_runs_out_of_time_does_not_prove_that_nobody_has_the_name() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let front = Front::before(slapd.endpoint(), Arc::new(Search::Cut));
     let proxy = start(&front);
     let (status, explained) = ask(&proxy, "Alice Moreau");
@@ -66,7 +66,7 @@ fn a_search_that_runs_out_of_time_does_not_prove_that_nobody_has_the_name() {
 #[test]
 fn a_limit_on_unindexed_searches_is_reported_with_the_remedy_for_openldap() {
     let global = "sizelimit size.unchecked=10";
-    let Some(slapd) = Slapd::start(&Settings { global, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { global, ..Settings::default() });
     slapd.add_user("amoreau", "right");
     let people = "people: {nameAttributes: [uid], displayNameAttribute: uid}";
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", people).start();

@@ -48,7 +48,7 @@ fn command(proxy: &Proxy, arguments: &[&str]) -> String {
 
 #[test]
 fn a_thousand_old_passwords_from_one_address_are_no_spray() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let proxy = with(&slapd, "mode: Refuse").start();
     let mut client = proxy.endpoint().connect();
     (0..1000).for_each(|number| assert_eq!(client.bind(&dn(number), format!("old-{number}")), 49));
@@ -57,7 +57,7 @@ fn a_thousand_old_passwords_from_one_address_are_no_spray() {
 
 #[test]
 fn the_former_password_of_a_whole_class_is_no_spray() {
-    let Some(site) = Site::start(Settings::default()) else { return };
+    let site = Site::start(Settings::default());
     let slapd = &site.slapd;
     let set = |password: &str| {
         let changes: [(Change, &str, &[&[u8]]); 2] =
@@ -77,7 +77,7 @@ fn the_former_password_of_a_whole_class_is_no_spray() {
 
 #[test]
 fn faults_and_locked_accounts_do_not_count() {
-    let Some(mut site) = Site::start(Settings::default()) else { return };
+    let mut site = Site::start(Settings::default());
     let proxy = with(&site.slapd, "mode: Refuse").section("directory", "").start();
     proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
     (0..5).for_each(|guess| try_for(&site.slapd.endpoint(), 0..12, GUESSES[guess], 49));
@@ -90,7 +90,7 @@ fn faults_and_locked_accounts_do_not_count() {
 
 #[test]
 fn a_flush_lets_a_newcomer_in_and_the_account_is_named() {
-    let Some(Site { slapd }) = Site::start(Settings::default()) else { return };
+    let Site { slapd } = Site::start(Settings::default());
     let files = Scratch::new("spraying");
     let audit = format!("format: ECS, output: {{file: {}}}", files.join("audit").display());
     let configuration = with(&slapd, "mode: Refuse").section("audit", &audit);
@@ -125,7 +125,7 @@ fn a_flush_lets_a_newcomer_in_and_the_account_is_named() {
 
 #[test]
 fn a_new_mode_keeps_the_counts_and_a_flush_of_all_or_no_section_wipes_them() {
-    let Some(Site { slapd }) = Site::start(Settings::default()) else { return };
+    let Site { slapd } = Site::start(Settings::default());
     let proxy = with(&slapd, "").start();
     let forwarded = |accounts: Range<usize>| {
         let before = spray::binds(&slapd).len();
@@ -145,7 +145,7 @@ fn a_new_mode_keeps_the_counts_and_a_flush_of_all_or_no_section_wipes_them() {
 
 #[test]
 fn a_listener_in_shadow_mode_counts_and_refuses_nothing() {
-    let Some(Site { slapd }) = Site::start(Settings::default()) else { return };
+    let Site { slapd } = Site::start(Settings::default());
     let address = ports::free_address();
     let listener = format!("name: trial, address: \"{address}\", cacheMode: Shadow");
     let proxy = with(&slapd, "mode: Refuse").listener(&listener).start();
@@ -160,7 +160,7 @@ fn a_listener_in_shadow_mode_counts_and_refuses_nothing() {
 /// The key of the hash is not known here, so the proof is that the file gains nothing.
 #[test]
 fn the_state_file_is_as_long_as_without_spraying() {
-    let Some(Site { slapd }) = Site::start(Settings::default()) else { return };
+    let Site { slapd } = Site::start(Settings::default());
     let files = Scratch::new("spraying");
     let key = files.write("key", new_hash_key());
     let plain = Configuration::in_front_of(&slapd.endpoint());
@@ -183,7 +183,7 @@ mod slow {
 
     #[test]
     fn refusing_keeps_a_spray_from_the_accounts_without_a_login_and_lets_the_owners_in() {
-        let Some(site) = Site::start(Settings::default()) else { return };
+        let site = Site::start(Settings::default());
         let proxy = with_soft_lockout(with(&site.slapd, "mode: Refuse"));
         site.work(through(&[proxy.endpoint()]));
         site.withstands(1, through(&[proxy.endpoint()]));
@@ -194,19 +194,19 @@ mod slow {
     #[test]
     fn reporting_changes_no_bind_and_names_every_account_that_was_entered() {
         let run = |reports: bool| {
-            let site = Site::start(Settings::default())?;
+            let site = Site::start(Settings::default());
             let plain = Configuration::in_front_of(&site.slapd.endpoint());
             let proxy = with_soft_lockout(if reports { plain.section("spraying", "") } else { plain });
             site.work(through(&[proxy.endpoint()]));
             let before = spray::binds(&site.slapd).len();
             site.spray(through(&[proxy.endpoint()]));
             println!("{} failures at slapd", site.failures());
-            Some((spray::binds(&site.slapd).split_off(before), report(&proxy)))
+            (spray::binds(&site.slapd).split_off(before), report(&proxy))
         };
         let runs = thread::scope(|scope| {
             [true, false].map(|reports| scope.spawn(move || run(reports))).map(|run| run.join().unwrap())
         });
-        let [Some((binds, report)), Some((binds_without, _))] = runs else { return };
+        let [(binds, report), (binds_without, _)] = runs;
         assert_eq!(binds, binds_without);
         let entered: BTreeSet<String> = binds.into_iter().filter(|(_, code)| *code == 0).map(|(dn, _)| dn).collect();
         assert_eq!(entered, GUESSED.map(dn).into());
@@ -218,7 +218,7 @@ mod slow {
     #[test]
     fn random_passwords_do_not_make_the_proxy_forget_a_sprayed_one() {
         let passwords = std::env::var("BINDPROXY_TESTS_PASSWORDS").map_or(18_000, |number| number.parse().unwrap());
-        let Some(site) = Site::start(Settings::default()) else { return };
+        let site = Site::start(Settings::default());
         let proxy = with(&site.slapd, "mode: Refuse").section("cache", "maxEntries: 1000").start();
         let front = proxy.endpoint();
         try_for(&front, 0..50, WINTER, 49);

@@ -9,14 +9,14 @@ use super::every_directory::stale_password::counts_once;
 
 #[test]
 fn counts_once_over_a_unix_socket_to_the_directory() {
-    let Some((slapd, _)) = setting() else { return };
-    let unix = crate::directory().expect("it runs").unix();
+    let (slapd, _) = setting();
+    let unix = crate::directory().unix();
     counts_once(slapd, "ldapi", &unix);
 }
 
 #[test]
 fn counts_once_however_the_name_is_spelled() {
-    let Some((slapd, proxy)) = setting() else { return };
+    let (slapd, proxy) = setting();
     let dn = slapd.add_user("spelled", "right");
     for spelling in [
         "uid=spelled,ou=people,dc=example,dc=org",
@@ -32,7 +32,7 @@ fn counts_once_however_the_name_is_spelled() {
 
 #[test]
 fn several_stale_passwords_count_once_each() {
-    let Some((slapd, proxy)) = setting() else { return };
+    let (slapd, proxy) = setting();
     let dn = slapd.add_user("two-devices", "right");
     for _ in 0..2 {
         hammer_expecting(49, &proxy.endpoint(), &dn, "phone");
@@ -45,7 +45,7 @@ fn several_stale_passwords_count_once_each() {
 /// The passwords are compared octet by octet: neither case nor a trailing space or NUL may fold.
 #[test]
 fn passwords_that_differ_in_one_byte_are_different() {
-    let Some((slapd, proxy)) = setting() else { return };
+    let (slapd, proxy) = setting();
     let dn = slapd.add_user("exact", "Right");
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 49);
     assert_eq!(login(&proxy.endpoint(), &dn, "Right"), 0);
@@ -58,7 +58,7 @@ fn passwords_that_differ_in_one_byte_are_different() {
 /// an unlock: its password stays wrong, and is still not asked again.
 #[test]
 fn the_cache_outlives_lock_and_unlock_at_the_server() {
-    let Some((slapd, proxy)) = setting() else { return };
+    let (slapd, proxy) = setting();
     let dn = slapd.add_user("locked-elsewhere", "right");
     hammer_expecting(49, &proxy.endpoint(), &dn, "stale");
     for attempt in 0..2 {
@@ -75,7 +75,7 @@ fn the_cache_outlives_lock_and_unlock_at_the_server() {
 
 #[test]
 fn what_the_proxy_prevented_is_counted() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("counted", "right");
     hammer_expecting(49, &proxy.endpoint(), &dn, "stale");
@@ -92,7 +92,7 @@ fn what_the_proxy_prevented_is_counted() {
 /// The proxy shows nothing from which the password or, by default, the name could be read.
 #[test]
 fn no_password_and_no_name_is_logged() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("logging", "level: trace").start();
     let dn = slapd.add_user("discreet", "right-as-rain");
     hammer_expecting(49, &proxy.endpoint(), &dn, "stale-as-bread");

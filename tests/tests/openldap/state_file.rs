@@ -18,7 +18,7 @@ fn key(first: u8) -> Vec<u8> {
 
 #[test]
 fn ten_restarts_beside_a_stale_device_cost_one_failure() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let site = Site::new(slapd);
     let dn = slapd.add_user("kept-over-restarts", "right");
     for restart in 0..10 {
@@ -84,7 +84,7 @@ fn state_of(proxy: &Proxy) -> Value {
 
 #[test]
 fn a_start_with_the_wrong_key_loses_nothing() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let site = Site::new(slapd);
     let [before, between] = ["before-wrong-key", "under-wrong-key"].map(|user| slapd.add_user(user, "right"));
     assert!(site.run(&before).is_empty());
@@ -101,7 +101,7 @@ fn a_start_with_the_wrong_key_loses_nothing() {
 
 #[test]
 fn every_file_that_cannot_be_read_is_kept_with_its_reason() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let (site, dn) = (Site::new(slapd), slapd.add_user("unreadable-state", "right"));
     site.run(&dn);
     let whole = site.read("failures");
@@ -125,7 +125,7 @@ fn every_file_that_cannot_be_read_is_kept_with_its_reason() {
 
 #[test]
 fn a_file_that_a_reload_names_is_read_before_it_is_written() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let (site, dn) = (Site::new(slapd), slapd.add_user("state-by-reload", "right"));
     site.run(&dn);
     let proxy = Site::configured(slapd, &site.files, "other").start();
@@ -153,7 +153,7 @@ fn a_folder_as_the_state_file_is_refused_and_left_in_place() {
 
 #[test]
 fn a_stop_that_cannot_write_fails_and_leaves_the_previous_file() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let (site, dn) = (Site::new(slapd), slapd.add_user("full-disk", "right"));
     site.run(&dn);
     let mut proxy = site.configuration.start();
@@ -174,8 +174,9 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
     fn each_release_and_this_build_read_each_other() {
-        let Some(slapd) = Slapd::shared() else { return };
+        let slapd = Slapd::shared();
         for release in releases::since("a7f345f") {
             let (site, mut names) = (Site::new(slapd), Vec::new());
             for program in [release.binary(), binary(), release.binary(), binary()] {

@@ -25,12 +25,12 @@ const SOURCES: &str =
 pub(crate) const RIGHT: &str = "right";
 
 /// Starts a directory that locks for 30 minutes after 5 failures within `window_seconds`.
-pub(crate) fn directory(window_seconds: &str) -> Option<Slapd> {
-    let slapd = Slapd::start(&Settings::default())?;
+pub(crate) fn directory(window_seconds: &str) -> Slapd {
+    let slapd = Slapd::start(&Settings::default());
     let policy = [("pwdMaxFailure", "5"), ("pwdFailureCountInterval", window_seconds), ("pwdLockoutDuration", "1800")];
     front::replace(&mut slapd.admin(), &format!("cn=default,ou=policies,{SUFFIX}"), &policy);
     slapd.add_user_with("alice", RIGHT, &[("displayName", "Alice Moreau")]);
-    Some(slapd)
+    slapd
 }
 
 pub(crate) fn protecting(slapd: &Slapd, soft_lockout: &str) -> Configuration {
@@ -69,7 +69,7 @@ pub(crate) fn explain(proxy: &Proxy) -> Value {
 
 #[test]
 fn explain_names_the_stopped_application_and_each_of_its_statements_holds() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, ""));
     guess(&proxy, MAIL, 0..25);
     assert!(explain(&proxy)["stop"].is_null());
@@ -110,7 +110,7 @@ fn explain_names_the_stopped_application_and_each_of_its_statements_holds() {
 
 #[test]
 fn explain_says_when_all_applications_are_stopped_and_when_a_new_password_has_ended_that() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, ""));
     guess_from_everywhere(&proxy);
     println!("{}", run(&proxy, &["explain", "alice"]));
@@ -133,7 +133,7 @@ fn explain_says_when_all_applications_are_stopped_and_when_a_new_password_has_en
 
 #[test]
 fn a_member_that_has_seen_no_guess_tells_the_stop_and_the_cluster_writes_one_event() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let files = Scratch::new("stopped");
     let audit = format!("format: ECS, output: {{file: {}}}", files.join("audit").display());
     let mut members = two_members(&protecting(&slapd, "").section("audit", &audit), &files);
@@ -170,7 +170,7 @@ fn events(files: &Scratch) -> Vec<Value> {
 
 #[test]
 fn a_stop_of_one_source_and_one_of_all_make_an_event_each_and_the_access_log_has_their_binds() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let files = Scratch::new("stopped");
     let audit = format!("format: OCSF, operations: [Logins], output: {{file: {}}}", files.join("audit").display());
     let proxy = start(&protecting(&slapd, "").section("audit", &audit));
@@ -192,7 +192,7 @@ fn a_stop_of_one_source_and_one_of_all_make_an_event_each_and_the_access_log_has
 
 #[test]
 fn the_status_page_names_the_stopped_application() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let address = ports::free_address();
     let proxy = start(&protecting(&slapd, "").section("statusPage", &format!("address: \"{address}\"")));
     guess(&proxy, MAIL, 0..30);
@@ -214,7 +214,7 @@ fn the_status_page_names_the_stopped_application() {
 
 #[test]
 fn check_prints_the_guesses_that_the_manual_shows_and_only_warns_if_there_is_no_limit() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let about_guesses = |soft_lockout: &str| {
         let (status, output) = check(&protecting(&slapd, soft_lockout).start());
         assert_eq!(status, Some(0), "{output}");
@@ -239,7 +239,7 @@ fn check_prints_the_guesses_that_the_manual_shows_and_only_warns_if_there_is_no_
 
 #[test]
 fn explain_says_that_a_name_without_an_account_is_refused() {
-    let Some(slapd) = directory("1800") else { return };
+    let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, "unresolvedNames: Refuse"));
     let name = Slapd::dn("nobody");
     (0..2).for_each(|_| assert_eq!(proxy.endpoint().connect().bind(&name, "any"), 49));

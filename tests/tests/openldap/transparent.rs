@@ -20,8 +20,8 @@ const SYNC: &str = "1.3.6.1.4.1.4203.1.9.1.1";
 
 /// A directory of its own, and the right to be the only one who changes it: what one test writes
 /// must not come between the two halves of another's comparison.
-fn slapd() -> Option<(&'static Slapd, MutexGuard<'static, ()>)> {
-    static SLAPD: OnceLock<Option<Slapd>> = OnceLock::new();
+fn slapd() -> (&'static Slapd, MutexGuard<'static, ()>) {
+    static SLAPD: OnceLock<Slapd> = OnceLock::new();
     static ALONE: Mutex<()> = Mutex::new(());
     let start = || {
         let mut entries = format!("dn: {MANY}\nobjectClass: organizationalUnit\nou: many\n\n");
@@ -42,7 +42,7 @@ fn slapd() -> Option<(&'static Slapd, MutexGuard<'static, ()>)> {
         Slapd::start(&Settings { entries, provides_sync: true, ..Settings::default() })
     };
     let alone = ALONE.lock();
-    SLAPD.get_or_init(start).as_ref().map(|slapd| (slapd, alone))
+    (SLAPD.get_or_init(start), alone)
 }
 
 fn as_admin(connection: &mut Connection) {
@@ -66,7 +66,7 @@ fn scene<'a>(name: &'a str, operation: Vec<u8>, controls: Vec<Vec<u8>>) -> Scene
 
 #[test]
 fn answers_to_binds_specific_to_this_directory_pass_unchanged() {
-    let Some((slapd, _alone)) = slapd() else { return };
+    let (slapd, _alone) = slapd();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("binds", "right");
     let must_change = slapd.add_user("binds-must-change", "right");
@@ -94,7 +94,7 @@ fn answers_to_binds_specific_to_this_directory_pass_unchanged() {
 
 #[test]
 fn searches_pass_unchanged() {
-    let Some((slapd, _alone)) = slapd() else { return };
+    let (slapd, _alone) = slapd();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     slapd.add_user("found", "right");
     let some = ["objectClass", "cn", "serialNumber"];
@@ -179,7 +179,7 @@ fn pages(connection: &mut Connection) -> Vec<Frame> {
 
 #[test]
 fn changes_pass_unchanged() {
-    let Some((slapd, _alone)) = slapd() else { return };
+    let (slapd, _alone) = slapd();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = format!("cn=subject,{SCRATCH}");
     let owner = slapd.add_user("changes", "right");
@@ -275,7 +275,7 @@ fn changes_pass_unchanged() {
 
 #[test]
 fn abandon_and_unbind_pass_through() {
-    let Some((slapd, _alone)) = slapd() else { return };
+    let (slapd, _alone) = slapd();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let scenes: Vec<Scene<'_>> = vec![
         (
@@ -339,7 +339,7 @@ fn abandon_and_unbind_pass_through() {
 /// A search that lasts as long as the client wants: what changes at the directory arrives.
 #[test]
 fn a_persistent_search_delivers_later_changes() {
-    let Some((slapd, _alone)) = slapd() else { return };
+    let (slapd, _alone) = slapd();
     let configuration = Configuration::in_front_of(&slapd.endpoint());
     let proxy = configuration.start();
     let mut connection = proxy.endpoint().connect();

@@ -40,7 +40,7 @@ fn together(front: &Endpoint, dn: &str, password: &str) -> [Vec<u32>; 2] {
 /// slapd answers `protocolError` to LDAPv2 unless it is told to allow it.
 #[test]
 fn concurrent_binds_get_the_answer_for_their_own_ldap_version() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("both-versions", "right");
     assert_eq!(together(&proxy.endpoint(), &dn, "right"), [vec![2; ROUNDS], vec![0; ROUNDS]]);
@@ -48,7 +48,7 @@ fn concurrent_binds_get_the_answer_for_their_own_ldap_version() {
 
 #[test]
 fn a_remembered_failure_answers_its_own_version_only() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let front = Configuration::in_front_of(&slapd.endpoint()).start();
     let front = front.endpoint();
     let dn = slapd.add_user("failure-of-version-3", "right");
@@ -60,7 +60,7 @@ fn a_remembered_failure_answers_its_own_version_only() {
 /// forget what is known to be wrong.
 #[test]
 fn a_stale_password_costs_one_failure_for_each_allowed_version() {
-    let Some(slapd) = Slapd::start(&Settings { allows_version_2: true, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { allows_version_2: true, ..Settings::default() });
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let front = proxy.endpoint();
     let dn = slapd.add_user("both-allowed", "right");

@@ -54,7 +54,7 @@ fn members_behind_the_relay_see_the_address_of_the_client() {
 /// `deploy/examples/cluster`, started as its documentation says.
 #[test]
 fn a_wrong_password_through_the_example_reaches_the_directory_once() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let dn = slapd.add_user("alice", "right");
     let scratch = Scratch::new("example");
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/examples/cluster");

@@ -98,9 +98,7 @@ fn mail_server(scratch: &Scratch, name: &str, address: SocketAddr) -> Process {
 
 #[test]
 fn every_mail_is_delivered_at_the_first_try() {
-    if !packages::installed(&PROGRAMS) {
-        return;
-    }
+    packages::require(&PROGRAMS);
     let (first, second, front, submission) =
         (ports::free_address(), ports::free_address(), ports::free_address(), ports::free_address());
     let scratch = open_scratch();
@@ -151,9 +149,7 @@ fn every_mail_is_delivered_at_the_first_try() {
 
 #[test]
 fn a_mail_server_sees_the_client_in_the_proxy_header() {
-    if !packages::installed(&PROGRAMS) {
-        return;
-    }
+    packages::require(&PROGRAMS);
     let (plain, with_header) = (ports::free_address(), ports::free_address());
     let server = Postfix::start(
         "",

@@ -57,9 +57,7 @@ impl Client<'_> {
 
 #[test]
 fn ssh_sessions_work_through_a_relay() {
-    if !packages::installed(&PROGRAMS) {
-        return;
-    }
+    packages::require(&PROGRAMS);
     let keys = Scratch::new("ssh");
     for key in ["host", "me"] {
         run(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(keys.join(key)));

@@ -15,6 +15,7 @@ const EXAMPLES: &str = "deploy/examples";
 const NO_CONFIGURATIONS: [&str; 4] = ["/cluster/base.yaml", "/compose.yaml", "/argocd/", "/prometheus/"];
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn configurations_pass_check() {
     for release in releases::all() {
         let scratch = Scratch::new("examples");
@@ -54,6 +55,7 @@ fn write_members(cluster: &Path) {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn bind_proxies_are_accepted() {
     let admission = Admission::of(&current_crd());
     for release in releases::all() {

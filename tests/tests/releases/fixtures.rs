@@ -42,6 +42,7 @@ pub(crate) fn record(file: &str, contents: &[u8]) {
 
 /// The tests of the wire hold the files of this build against the messages that they stand for.
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_frames_of_each_release_decode_and_are_those_of_this_build() {
     for release in releases::since(FIRST) {
         let files = release.files_in(&format!("{GOLDEN}/cluster-v1"));
@@ -66,8 +67,9 @@ fn hashes_and_owners_are_those_of_each_release() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn no_golden_file_was_changed_since_it_was_written() {
-    let Some(first) = releases::since(FIRST).into_iter().next() else { return };
+    let first = releases::since(FIRST)[0];
     let changed = |how: &[&str]| {
         let mut git = Command::new("git");
         process::run(git.arg("-C").arg(repository()).args(how).args(["--name-only", "--diff-filter=MDR", "--", GOLDEN]))

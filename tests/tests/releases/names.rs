@@ -48,12 +48,14 @@ fn metrics(page: &str) -> Names {
 
 /// A test of the proxy keeps the page equal to its metrics.
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_proxy_metrics_of_each_release_still_exist() {
     let page = "docs/metrics.md";
     assert_kept(page, metrics, &metrics(&current(page)));
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_operator_metrics_of_each_release_still_exist() {
     let source = "operator/src/metrics.rs";
     let read = |text: &str| found(r#""(bindproxy_operator_[a-z_]+)""#, text);
@@ -61,6 +63,7 @@ fn the_operator_metrics_of_each_release_still_exist() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_alerts_of_each_release_still_exist() {
     for file in ["proxy-alerts.yaml", "operator-alerts.yaml"] {
         let path = format!("charts/bindproxy-operator/files/{file}");
@@ -70,6 +73,7 @@ fn the_alerts_of_each_release_still_exist() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_condition_reasons_of_each_release_still_exist() {
     let now = ConditionType::ALL.into_iter().flat_map(|condition| {
         reasons(condition).into_iter().map(move |reason| format!("{} {reason}", condition.as_str()))

@@ -79,6 +79,7 @@ fn left_out_of_hash(release: Release) -> &'static [&'static str] {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_release_knows_each_field_that_is_written_or_hashed() {
     for release in releases::all() {
         let schema = configuration_schema(release);
@@ -98,6 +99,7 @@ fn the_release_knows_each_field_that_is_written_or_hashed() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_operator_knows_which_configurations_the_release_rejects() {
     let cases = fs::read_dir(repository().join(CASES)).unwrap();
     let paths = cases.map(|entry| format!("{CASES}/{}", entry.unwrap().file_name().display()));

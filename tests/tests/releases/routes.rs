@@ -39,8 +39,8 @@ pub(crate) fn two_members(slapd: &Slapd, files: &Scratch, second_program: &Path)
 }
 
 /// Returns status and body for each request, at a site with an old password and a locked account.
-fn answers() -> Option<Map<String, Value>> {
-    let (slapd, files) = (Slapd::start(&Settings::default())?, Scratch::new("routes"));
+fn answers() -> Map<String, Value> {
+    let (slapd, files) = (Slapd::start(&Settings::default()), Scratch::new("routes"));
     let [alice, locked] = ["alice", "locked"].map(|user| slapd.add_user(user, "former"));
     slapd.modify(&alice, &[(Change::Replace, "userPassword", &[b"right"])]);
     for guess in ["one", "two", "three"] {
@@ -70,7 +70,7 @@ fn answers() -> Option<Map<String, Value>> {
     for body in [json!({ "name": alice }), json!({ "all": true }), json!({})] {
         answers.insert(format!("POST /api/v1/flush {body}"), ask("POST", "/api/v1/flush", &body));
     }
-    Some(answers)
+    answers
 }
 
 /// Returns the paths in `known` that `now` lacks. Single words and booleans must be equal. Numbers and other strings
@@ -98,7 +98,7 @@ fn lost(known: &Value, now: &Value, place: &str) -> Vec<String> {
 
 #[test]
 fn each_route_answers_all_that_each_release_answered() {
-    let Some(answers) = answers().map(Value::Object) else { return };
+    let answers = Value::Object(answers());
     fixtures::record("routes.json", &serde_json::to_vec_pretty(&answers).unwrap());
     for (release, known) in fixtures::of_each_release("routes.json") {
         let lost = lost(&serde_json::from_str(&known).unwrap(), &answers, "");

@@ -83,17 +83,20 @@ fn assert_not_narrowed(old: impl Fn(Release) -> Value, new: &Value, exceptions: 
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_configuration_is_not_narrowed() {
     let schema = inlined(&parsed(&bindproxy::config::schema_text()));
     assert_not_narrowed(|release| with_ranges(configuration_schema(release)), &schema, IN_THE_CONFIGURATION);
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_crd_is_not_narrowed() {
     assert_not_narrowed(|release| schema_of(&released_crd(release)), &schema_of(&current_crd()), IN_THE_CRD);
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_crd_keeps_its_names_and_versions() {
     let new = &current_crd()["spec"];
     for release in releases::all() {
@@ -110,6 +113,7 @@ fn the_crd_keeps_its_names_and_versions() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_values_are_not_narrowed() {
     for (chart, exceptions) in CHARTS.into_iter().zip([IN_THE_OPERATORS_VALUES, &[]]) {
         let path = format!("{chart}/values.schema.json");
@@ -122,6 +126,7 @@ fn the_values_are_not_narrowed() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_values_of_a_release_are_accepted() {
     for release in releases::all() {
         for chart in CHARTS {

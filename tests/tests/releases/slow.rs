@@ -25,6 +25,7 @@ fn expected_hashes(text: &str) -> Vec<String> {
 
 /// The hash covers the release's own defaults, so it also shows that the file means the same there.
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn a_release_accepts_the_operators_configuration_with_the_expected_hash() {
     for release in releases::all() {
         let program = release.binary();
@@ -45,6 +46,7 @@ fn a_release_accepts_the_operators_configuration_with_the_expected_hash() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_operator_reads_the_status_of_a_release() {
     for release in releases::all() {
         let program = release.binary();
@@ -77,6 +79,7 @@ cluster: {{name: mail/corp, address: '{peers}', nodeName: corp-0, discovery: {{s
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn explain_gathers_from_a_member_of_each_release_and_answers_it() {
     explain_beside("a7f345f", "can log in. One device still sends an old password.");
     // These share the records of accounts, so both members know that the budget is short.
@@ -86,9 +89,10 @@ fn explain_gathers_from_a_member_of_each_release_and_answers_it() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn explain_says_that_a_member_of_an_early_release_may_have_forwarded_more() {
-    let release = releases::since("a7f345f").into_iter().next();
-    let (Some(release), Some(slapd)) = (release, Slapd::start(&Settings::default())) else { return };
+    let release = releases::since("a7f345f")[0];
+    let slapd = Slapd::start(&Settings::default());
     let (dn, files) = (slapd.add_user("alice", "right"), Scratch::new("mixed-elsewhere"));
     let [own, _earlier] = two_members(&slapd, &files, &release.binary());
     let explain = || -> Value { serde_json::from_str(&own.get("/api/v1/explain?name=alice").unwrap().1).unwrap() };
@@ -98,9 +102,10 @@ fn explain_says_that_a_member_of_an_early_release_may_have_forwarded_more() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_mode_of_a_member_that_does_not_tell_it_is_unknown() {
-    let release = releases::since("64a285f").into_iter().next();
-    let (Some(release), Some(slapd)) = (release, Slapd::start(&Settings::default())) else { return };
+    let release = releases::since("64a285f")[0];
+    let slapd = Slapd::start(&Settings::default());
     let files = Scratch::new("mixed-modes");
     let [own, _earlier] = two_members(&slapd, &files, &release.binary());
     let status = wait::until("the other member", PATIENCE, || {
@@ -112,8 +117,8 @@ fn the_mode_of_a_member_that_does_not_tell_it_is_unknown() {
 }
 
 fn explain_beside(commit: &str, finding: &str) {
-    let release = releases::since(commit).into_iter().next();
-    let (Some(release), Some(slapd)) = (release, Slapd::start(&Settings::default())) else { return };
+    let release = releases::since(commit)[0];
+    let slapd = Slapd::start(&Settings::default());
     let [old_here, old_there] = ["here", "there"].map(|user| slapd.add_user(user, "right"));
     let files = Scratch::new("mixed");
     let members = two_members(&slapd, &files, &release.binary());

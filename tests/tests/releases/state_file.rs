@@ -14,7 +14,7 @@ const KEY: &str = "MDEyMzQ1Njc4OWFiY2RlZmdoaWprbG1ub3BxcnN0dXY=\n";
 
 #[test]
 fn a_restart_keeps_the_good_and_the_wrong_password_of_a_name_in_each_script() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let names = ["Olga", "Özlem", "Иван Петров", "Ann  Lee"].map(|user| slapd.add_user(user, "right"));
     let files = Scratch::new("state");
     let (key, state) = (files.write("hash.key", KEY), files.join("state"));

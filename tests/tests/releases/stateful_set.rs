@@ -50,6 +50,7 @@ fn before_and_after(release: Release) -> (Value, Value) {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn immutable_fields_are_equal() {
     for release in releases::all() {
         let (before, after) = before_and_after(release);
@@ -61,6 +62,7 @@ fn immutable_fields_are_equal() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn an_update_of_the_operator_replaces_no_pinned_pod() {
     for release in releases::all() {
         let (before, after) = before_and_after(release);

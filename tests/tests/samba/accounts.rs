@@ -14,7 +14,7 @@ use crate::every_directory::settled::{SETTLED, start};
 
 #[test]
 fn anonymous_clients_see_nothing() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let dn = samba.add_user("unseen", "right");
     let proxy = Configuration::in_front_of(&samba.endpoint()).section("directory", "").start();
     let (said, (status, output)) = (explain(&proxy, &dn), check(&proxy));
@@ -25,7 +25,7 @@ fn anonymous_clients_see_nothing() {
 
 #[test]
 fn an_account_is_found_by_each_of_its_names() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     samba.add_user("name-reader", "reader-password");
     let dn = samba.add_user_with("named", "right", &[("userPrincipalName", "n.amed@mail.example")]);
     assert_eq!(samba.endpoint().connect().bind(&dn, "wrong"), 49);
@@ -42,7 +42,7 @@ fn an_account_is_found_by_each_of_its_names() {
 /// All names of an account share its counter.
 #[test]
 fn guesses_for_six_names_of_one_account_count_together() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     samba.add_user("six-names-reader", "reader-password");
     let dn = samba.add_user_with("six-names", "right", &[("userPrincipalName", "s.ix@mail.example")]);
     let names = [
@@ -71,7 +71,7 @@ fn guesses_for_six_names_of_one_account_count_together() {
 
 #[test]
 fn the_sub_code_of_a_refused_reader_account_is_put_into_words() {
-    let Some(samba) = crate::directory() else { return };
+    let samba = crate::directory();
     for (user, attribute, value, reason) in [
         ("disabled-reader", "userAccountControl", "514", "the account is disabled"),
         ("expired-reader", "accountExpires", "132223104000000000", "the account has expired"),
@@ -85,7 +85,7 @@ fn the_sub_code_of_a_refused_reader_account_is_put_into_words() {
 
 #[test]
 fn the_first_sentence_names_what_keeps_the_right_password_out() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    let (directory, reading) = start(&[]);
     for (user, attribute, value, sentence) in [
         ("told-expired", "accountExpires", "132223104000000000", "The account of {} has expired."),
         ("told-disabled", "userAccountControl", "514", "The account of {} is disabled."),
@@ -95,13 +95,13 @@ fn the_first_sentence_names_what_keeps_the_right_password_out() {
         let obstacle = |dn: &str| directory.modify(dn, &[(Change::Replace, attribute, &[value.as_bytes()])]);
         tells_obstacle(&reading.proxy, user, obstacle, sentence);
     }
-    let age = |dn: &str| Samba::shared().unwrap().write_past_the_rules(dn, "pwdLastSet", "132223104000000000");
+    let age = |dn: &str| Samba::shared().write_past_the_rules(dn, "pwdLastSet", "132223104000000000");
     tells_obstacle(&reading.proxy, "told-old", age, "The password of {} has expired.");
 }
 
 #[test]
 fn guesses_are_found_under_whatever_name_they_came() {
-    let Some((samba, reading)) = start(&[]) else { return };
+    let (samba, reading) = start(&[]);
     for (user, name) in [("told-at", "told-at@EXAMPLE"), ("told-path", "example.test/Users/told-path")] {
         let dn = samba.add_user(user, "right");
         lock_by_guesses(samba, &reading.proxy, name, &dn);
@@ -113,7 +113,7 @@ fn guesses_are_found_under_whatever_name_they_came() {
 
 #[test]
 fn explain_suggests_no_computer_account_but_finds_it_by_its_full_name() {
-    let Some((samba, reading)) = start(&[]) else { return };
+    let (samba, reading) = start(&[]);
     samba.add_user("ottilie.k", "right");
     let attributes: [(&str, &[&[u8]]); 2] = [("objectClass", &[b"computer"]), ("sAMAccountName", &[b"OTTILIE-PC$"])];
     assert_eq!(samba.admin().ask(&request::add(&Samba::dn("OTTILIE-PC"), &attributes)).code(), 0);

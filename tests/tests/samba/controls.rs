@@ -18,7 +18,7 @@ const CONTROLS: [(&str, &[u8], &str); 4] = [
 
 #[test]
 fn a_good_password_is_refused_when_disabled_expired_due_for_a_change_or_outside_logon_hours() {
-    let Some((samba, plain)) = setting() else { return };
+    let (samba, plain) = setting();
     let protecting = Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &[("softLockout", "")]);
     protecting.safety();
     let fronts = [samba.endpoint(), plain.endpoint(), protecting.proxy.endpoint()];

@@ -27,7 +27,7 @@ fn sealed_login(server: &Endpoint, user: &str, password: &str) -> (bool, String)
 
 #[test]
 fn a_client_that_seals_is_refused_within_tls_and_the_log_says_why() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     samba.add_user("sealing", "right");
     let clear = Configuration::in_front_of(&samba.endpoint()).start();
     let (is_served, output) = sealed_login(&clear.endpoint(), "sealing", "right");
@@ -40,7 +40,7 @@ fn a_client_that_seals_is_refused_within_tls_and_the_log_says_why() {
 
 #[test]
 fn an_old_password_by_ntlm_is_counted_every_time() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let dn = samba.add_user("by-ntlm", "right");
     let proxy = Configuration::in_front_of(&samba.endpoint()).start();
     (0..3).for_each(|_| assert!(!sealed_login(&proxy.endpoint(), "by-ntlm", "stale").0));
@@ -49,7 +49,7 @@ fn an_old_password_by_ntlm_is_counted_every_time() {
 
 #[test]
 fn a_login_outlasts_start_tls_as_it_does_directly() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let dn = samba.add_user("late-tls", "right");
     let proxy = Configuration::in_front_of(&samba.endpoint()).start();
     for (clear, secured) in [(samba.endpoint(), samba.start_tls()), (proxy.endpoint(), proxy.start_tls())] {

@@ -41,7 +41,7 @@ fn fail_by_ntlm(samba: &Samba, user: &str) {
 
 #[test]
 fn after_failures_by_ntlm_the_owner_who_is_held_back_is_not_taken_for_a_device() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let dn = add_user(samba, "mapped-drive");
     let reading = Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &[("softLockout", "reserve: 2")]);
     (0..4).for_each(|_| fail_by_ntlm(samba, "mapped-drive"));
@@ -61,7 +61,7 @@ fn after_failures_by_ntlm_the_owner_who_is_held_back_is_not_taken_for_a_device()
 
 #[test]
 fn the_sum_at_the_pdc_emulator_is_known_under_all_names() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let (dn, domain) = (add_user(samba, "summed"), Domain::around(samba));
     let [pdc, second, third] = domain.controllers();
     let configuration =

@@ -12,7 +12,7 @@ use crate::every_directory::pasted_names::run;
 
 #[test]
 fn one_password_under_three_names_is_one_person_with_one_password() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let dn = samba.add_user("three-names", "right");
     let address = ports::free_address();
     let page = format!("address: '{address}'");
@@ -40,7 +40,7 @@ fn one_password_under_three_names_is_one_person_with_one_password() {
 
 #[test]
 fn a_current_lock_is_found_among_250_expired_ones() {
-    let Some(samba) = Samba::start() else { return };
+    let samba = Samba::start();
     let mut admin = samba.admin();
     front::replace(&mut admin, DOMAIN, &[("lockoutDuration", "-18000000000")]);
     let past: Vec<String> = (0..250).map(|number| Samba::dn(&format!("past-{number}"))).collect();

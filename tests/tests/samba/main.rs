@@ -25,7 +25,7 @@ use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD, Samba, unicode_password};
 use every_directory::Quirks;
 
-fn directory() -> Option<&'static Samba> {
+fn directory() -> &'static Samba {
     Samba::shared()
 }
 
@@ -48,9 +48,9 @@ const QUIRKS: Quirks = Quirks {
 #[test]
 fn differential() {
     if differential::is_asked_for() {
-        let Some(mut own) = Samba::start() else { return };
+        let mut own = Samba::start();
         differential::compare(Server::Own(&mut own));
-    } else if let Some(shared) = directory() {
-        differential::compare(Server::Shared(shared));
+    } else {
+        differential::compare(Server::Shared(directory()));
     }
 }

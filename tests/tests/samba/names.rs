@@ -6,7 +6,7 @@ use super::every_directory::setting;
 
 #[test]
 fn a_logon_name_and_a_principal_name_each_cost_one_failure_however_capitalised() {
-    let Some((samba, proxy)) = setting() else { return };
+    let (samba, proxy) = setting();
     let dn = samba.add_user("many-names", "right");
     for name in ["EXAMPLE\\many-names", "example\\Many-Names", "Example\\MANY-NAMES"] {
         assert_eq!(login(&proxy.endpoint(), name, "stale"), 49);

@@ -9,7 +9,7 @@ use super::every_directory::setting;
 
 #[test]
 fn sub_code_52e_is_remembered_as_a_wrong_password() {
-    let Some((samba, proxy)) = setting() else { return };
+    let (samba, proxy) = setting();
     let dn = samba.add_user("wrong", "right");
     let answer = cached(samba, &proxy.endpoint(), &dn, "wrong");
     assert!(answer.diagnostic().contains("data 52e"), "{answer:?}");
@@ -53,7 +53,7 @@ fn sub_code_773_for_a_password_that_must_be_changed_is_not_remembered() {
 
 #[test]
 fn sub_code_532_for_an_expired_password_is_not_remembered() {
-    let (Some(samba), Some((_, proxy))) = (crate::directory(), setting()) else { return };
+    let (samba, (_, proxy)) = (crate::directory(), setting());
     let dn = samba.add_user("expired", "right");
     samba.write_past_the_rules(&dn, "pwdLastSet", "132223104000000000");
     let direct = samba.endpoint().connect().ask(&request::bind(&dn, "right"));
@@ -69,7 +69,7 @@ fn sub_code_532_for_an_expired_password_is_not_remembered() {
 /// Samba counts a bind with an empty password; Active Directory takes it for anonymous. Either way the directory says it.
 #[test]
 fn an_empty_password_does_not_keep_the_right_one_out() {
-    let Some((samba, proxy)) = setting() else { return };
+    let (samba, proxy) = setting();
     let dn = samba.add_user("empty", "right");
     for expected in 1..=2 {
         assert_eq!(login(&proxy.endpoint(), &dn, ""), 49);
@@ -81,7 +81,7 @@ fn an_empty_password_does_not_keep_the_right_one_out() {
 /// Samba answers this with an ExtendedResponse under the bind's message ID.
 #[test]
 fn the_extended_response_to_a_bind_with_an_unknown_critical_control_is_passed_on() {
-    let Some((_, proxy)) = setting() else { return };
+    let (_, proxy) = setting();
     let unknown = request::control("1.2.3.4.5", true, None);
     let answer = proxy.endpoint().connect().ask_with(&request::bind(crate::QUIRKS.nobody, "x"), &[unknown]);
     assert_eq!((answer.op(), answer.code()), (0x78, 12), "{answer:?}");
@@ -92,7 +92,7 @@ fn the_extended_response_to_a_bind_with_an_unknown_critical_control_is_passed_on
 /// an upstream that refuses SASL PLAIN answers 1, every time.
 #[test]
 fn sasl_plain_is_refused_every_time() {
-    let Some((_, proxy)) = setting() else { return };
+    let (_, proxy) = setting();
     for _ in 0..3 {
         let answer = proxy.endpoint().connect().ask(&request::bind_sasl("PLAIN", Some(b"\0x\0y")));
         assert_eq!(answer.code(), 1, "{answer:?}");

@@ -21,14 +21,12 @@ const PEOPLE: [&str; 4] = ["branch-0", "branch-1", "branch-2", "branch-3"];
 /// Joining is slow, so the cases share the two controllers.
 #[test]
 fn accounts_are_protected_at_a_read_only_controller_with_and_without_its_hub() {
-    let Some(mut branch) = Branch::start(&["branch-reader", "cached"], |hub| {
+    let mut branch = Branch::start(&["branch-reader", "cached"], |hub| {
         front::replace(&mut hub.admin(), DOMAIN, &[("lockoutThreshold", "5")]);
         for account in PEOPLE.iter().chain(&["branch-reader", "cached", "guessed", "stale"]) {
             hub.add_user(account, RIGHT);
         }
-    }) else {
-        return;
-    };
+    });
     // From now on it shows the counter of one account, as it does at any site that uses it.
     assert_eq!(["typo", RIGHT].map(|password| login(&branch.read_only(), &Samba::dn("cached"), password)), [49, 0]);
     let passes = |case: &mut dyn FnMut()| catch_unwind(AssertUnwindSafe(case)).is_ok();
@@ -74,7 +72,7 @@ fn an_old_password_is_sent_once(branch: &Branch) {
 
 /// The shared Samba stands for a writable controller that the proxy still reaches.
 fn without_its_hub_it_is_skipped(branch: &mut Branch) {
-    let writable = Samba::shared().unwrap();
+    let writable = Samba::shared();
     let people = PEOPLE.map(|person| writable.add_user(person, RIGHT));
     let both = first_and_second(&branch.read_only(), &writable.endpoint());
     let plain = both.start();
@@ -110,7 +108,7 @@ fn without_its_hub_guesses_lock_no_cached_account(branch: &Branch) {
 /// Controllers give that answer also for the accounts of a trusted domain that is down.
 #[test]
 fn controllers_that_all_lack_a_logon_server_are_not_sick() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let fronts = [(); 2].map(|()| Front::before(samba.endpoint(), Arc::new(CutOff(AtomicBool::new(true)))));
     for names in [["a"; 6], ["a", "b", "c", "a", "b", "c"]] {
         let proxy = first_and_second(&fronts[0].endpoint(), &fronts[1].endpoint()).start();
@@ -123,7 +121,7 @@ fn controllers_that_all_lack_a_logon_server_are_not_sick() {
 
 #[test]
 fn the_only_controller_stays_in_use_without_a_logon_server_and_the_log_says_so() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let (dn, script) = (samba.add_user("cut-off", RIGHT), Arc::new(CutOff(AtomicBool::new(true))));
     let front = Front::before(samba.endpoint(), script.clone());
     let proxy = Configuration::default().upstream("first", &serial(&front.endpoint()), "").start();

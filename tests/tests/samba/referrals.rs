@@ -11,7 +11,7 @@ const WARNING: &str = "WARN  referrals of directory: ";
 
 #[test]
 fn the_check_warns_exactly_when_clients_of_ldaps_are_referred_to_clear_text() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     for (upstream, is_clear) in [(samba.endpoint(), true), (samba.start_tls(), true), (samba.ldaps(), false)] {
         let mut proxy = Configuration::in_front_of(&upstream).start();
         let mut client = crowd::log_in(&proxy.ldaps(), ADMINISTRATOR, ADMINISTRATOR_PASSWORD);
@@ -34,7 +34,7 @@ fn the_check_warns_exactly_when_clients_of_ldaps_are_referred_to_clear_text() {
 
 #[test]
 fn the_check_does_not_warn_at_another_directory() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let (status, output) = check(&Configuration::in_front_of(&slapd.endpoint()).start());
     assert!(status == Some(0) && !output.contains(WARNING), "{output}");
 }

@@ -15,7 +15,7 @@ fn search(connection: &mut Connection) -> u32 {
 
 #[test]
 fn a_failed_bind_does_not_inherit_an_earlier_login() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let dn = samba.add_user("identity", "right");
     let fails = [
         ("wrong password", request::bind(&dn, "wrong"), 49),
@@ -49,7 +49,7 @@ fn a_failed_bind_does_not_inherit_an_earlier_login() {
 
 #[test]
 fn a_client_in_the_middle_of_a_sasl_bind_does_not_inherit_an_earlier_login() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let dn = samba.add_user("steps", "right");
     let proxy = Configuration::in_front_of(&samba.endpoint()).section("upstreamPolicy", "maxConnections: 1").start();
     let first_step = request::bind_sasl("GSS-SPNEGO", None);

@@ -10,7 +10,7 @@ use bindproxy_tests::wait::Stopwatch;
 
 #[test]
 fn a_new_login_never_has_the_rights_of_an_earlier_one() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let [dn, other] = ["promoted", "described"].map(|user| samba.add_user(user, "right"));
     let proxy = eager_proxy(&samba.endpoint(), 3);
     let mut clients = crowd::sharing(&proxy, &dn, "right", 4);
@@ -29,7 +29,7 @@ fn a_new_login_never_has_the_rights_of_an_earlier_one() {
 
 #[test]
 fn cached_answers_of_an_old_login_do_not_reach_a_new_one() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let dn = samba.add_user("long-lived", "right");
     let rules = format!("rules: [{{name: all, base: '{dn}', ttlSeconds: 2}}]");
     let proxy = Configuration::in_front_of(&samba.endpoint()).section("searchCache", &rules).start();

@@ -10,7 +10,7 @@ use bindproxy_tests::stale_device::login;
 
 #[test]
 fn a_sprayed_password_that_must_be_changed_is_a_hit() {
-    let Some(samba) = crate::directory() else { return };
+    let samba = crate::directory();
     let proxy = Configuration::in_front_of(&samba.endpoint()).section("spraying", "names: 3").start();
     let dn = samba.add_user("sprayed-first", "Welcome-1");
     samba.modify(&dn, &[(Change::Replace, "pwdLastSet", &[b"0"])]);
@@ -24,7 +24,7 @@ fn a_sprayed_password_that_must_be_changed_is_a_hit() {
 
 #[test]
 fn the_names_of_one_account_count_once() {
-    let Some(samba) = crate::directory() else { return };
+    let samba = crate::directory();
     // With the soft lockout, a bind waits for the read of its account, however busy Samba is.
     let policy = "maxFailures: 3, windowSeconds: 60, lockoutSeconds: 0";
     let sections = [("spraying", "names: 3"), ("softLockout", ""), ("lockoutPolicy", policy)];

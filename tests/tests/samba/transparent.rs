@@ -11,7 +11,7 @@ use super::every_directory::setting;
 
 #[test]
 fn answers_to_binds_specific_to_this_directory_pass_unchanged() {
-    let Some((samba, proxy)) = setting() else { return };
+    let (samba, proxy) = setting();
     let _user = samba.add_user("t-names", "right");
     let locked = samba.add_user("t-locked", "right");
     samba.lock(&locked);
@@ -28,7 +28,7 @@ fn answers_to_binds_specific_to_this_directory_pass_unchanged() {
 
 #[test]
 fn operations_specific_to_this_directory_pass_unchanged() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let proxy = Configuration::in_front_of(&samba.ldaps()).start();
     let _user = samba.add_user("t-listed", "right");
     let users = format!("CN=Users,{DOMAIN}");

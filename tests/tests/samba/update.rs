@@ -12,8 +12,9 @@ use bindproxy_tests::wait::PATIENCE;
 use crate::every_directory::settled::SETTLED;
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn a_desktop_login_ends_the_failures_that_an_earlier_release_has_recorded() {
-    let Some(samba) = Samba::shared() else { return };
+    let samba = Samba::shared();
     let reader = samba.add_user("update-reader", "reader-password");
     for release in releases::since("d4ffb41") {
         let owner = samba.add_user(&format!("update-{release}"), "right");

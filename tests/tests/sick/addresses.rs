@@ -9,10 +9,8 @@ use crate::server::{RIGHT, Server};
 use crate::site::{BRISK, Illness, Site};
 
 fn with_site(has_tls: bool, test: impl FnOnce(Site<'_>)) {
-    let (Some(first), Some(second)) = (Server::slapd(), Server::slapd()) else { return };
-    if let Some(site) = Site::new(&mut [first, second], has_tls) {
-        test(site);
-    }
+    let (first, second) = (Server::slapd(), Server::slapd());
+    test(Site::new(&mut [first, second], has_tls));
 }
 
 #[test]

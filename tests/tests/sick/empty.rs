@@ -18,7 +18,7 @@ use crate::site::{BRISK, with_reader};
 
 const MISSING: [(&str, &str); 1] = [("reason", "entries_missing")];
 
-fn empty() -> Option<Slapd> {
+fn empty() -> Slapd {
     slapd(Settings { is_empty: true, ..Settings::default() })
 }
 
@@ -35,7 +35,7 @@ fn two(first: &Slapd, second: &Slapd) -> Configuration {
 #[test]
 fn right_passwords_work_once_the_only_server_is_filled() {
     for reads in [None, Some(""), Some("softLockout")] {
-        let (Some(mut server), scratch) = (slapd(Settings::default()), Scratch::new("empty")) else { return };
+        let (mut server, scratch) = (slapd(Settings::default()), Scratch::new("empty"));
         let configuration = Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", BRISK);
         let proxy = match reads {
             None => configuration.start(),
@@ -60,7 +60,7 @@ fn right_passwords_work_once_the_only_server_is_filled() {
 
 #[test]
 fn an_old_password_is_asked_about_once_after_the_server_is_filled() {
-    let Some(server) = empty() else { return };
+    let server = empty();
     let proxy = Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", BRISK).start();
     let (front, phone) = (proxy.endpoint(), Slapd::dn("phone-0"));
     wait_for_check(&server);
@@ -78,9 +78,7 @@ fn an_old_password_is_asked_about_once_after_the_server_is_filled() {
 
 #[test]
 fn what_an_empty_server_refused_is_withdrawn_at_all_members_when_it_is_skipped() {
-    let (Some(first), Some(second), scratch) = (empty(), slapd(Settings::default()), Scratch::new("members")) else {
-        return;
-    };
+    let (first, second, scratch) = (empty(), slapd(Settings::default()), Scratch::new("members"));
     let cluster = Cluster::new(scratch.path(), "sick", 2);
     let start = |configuration: Configuration, number| {
         configuration.member(&cluster.member(number).with_seeds(&[cluster.address(1)]), "").start()
@@ -111,7 +109,7 @@ fn what_an_empty_server_refused_is_withdrawn_at_all_members_when_it_is_skipped()
 #[test]
 fn a_replica_halfway_through_its_first_copy_is_skipped() {
     let whole = slapd(Settings { provides_sync: true, ..Settings::default() });
-    let (Some(half), Some(whole)) = (Slapd::start(&Settings::default()), whole) else { return };
+    let half = Slapd::start(&Settings::default());
     // The first write gives a provider its contextCSN.
     let dn = whole.add_user("late", RIGHT);
     let proxy = two(&half, &whole).section("upstreamPolicy", BRISK).start();
@@ -122,7 +120,7 @@ fn a_replica_halfway_through_its_first_copy_is_skipped() {
 #[test]
 fn the_reader_account_shows_that_a_server_is_empty_where_anonymous_clients_see_nothing() {
     let closed = || Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
-    let (Some(first), Some(second)) = (slapd(Settings { is_empty: true, ..closed() }), slapd(closed())) else { return };
+    let (first, second) = (slapd(Settings { is_empty: true, ..closed() }), slapd(closed()));
     let scratch = Scratch::new("closed");
     let proxy = with_reader(two(&first, &second).section("upstreamPolicy", BRISK), &scratch).start();
     wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == 0);
@@ -131,7 +129,7 @@ fn the_reader_account_shows_that_a_server_is_empty_where_anonymous_clients_see_n
 
 #[test]
 fn right_passwords_work_when_the_filled_server_is_back_beside_an_empty_one() {
-    let (Some(first), Some(mut second)) = (empty(), slapd(Settings::default())) else { return };
+    let (first, mut second) = (empty(), slapd(Settings::default()));
     let slow_return = "healthCheck: {intervalSeconds: 1, successThreshold: 6}";
     let proxy = two(&first, &second).section("upstreamPolicy", slow_return).start();
     let log_in = || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT);
@@ -145,7 +143,7 @@ fn right_passwords_work_when_the_filled_server_is_back_beside_an_empty_one() {
 
 #[test]
 fn the_help_desk_asks_a_server_that_has_its_entries() {
-    let (Some(first), Some(second)) = (empty(), slapd(Settings::default())) else { return };
+    let (first, second) = (empty(), slapd(Settings::default()));
     let proxy = two(&first, &second).section("upstreamPolicy", BRISK).section("directory", "").start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &MISSING, 1.0);
     let (_, explained) = ask(&proxy, "person-0");
@@ -154,7 +152,7 @@ fn the_help_desk_asks_a_server_that_has_its_entries() {
 
 #[test]
 fn the_reader_account_shows_that_389_ds_has_only_its_base_entry() {
-    let (Some(new), Some(filled)) = (DirectoryServer389::start_without_tls(), Server::server_389()) else { return };
+    let (new, filled) = (DirectoryServer389::start_without_tls(), Server::server_389());
     let both = Configuration::default().upstream("new", &new.endpoint(), "priority: 0");
     let both = both.upstream("filled", &filled.endpoint(), "priority: 1").section("upstreamPolicy", BRISK);
     let scratch = Scratch::new("new");
@@ -164,7 +162,7 @@ fn the_reader_account_shows_that_389_ds_has_only_its_base_entry() {
 
 #[test]
 fn a_dead_link_is_found_where_only_binds_show_it() {
-    let (Some(mut first), Some(second)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+    let (mut first, second) = (slapd(Settings::default()), slapd(Settings::default()));
     first.lose_link("require authc");
     let proxy = two(&first, &second).section("upstreamPolicy", BRISK).start();
     let dn = Slapd::dn("person-0");
@@ -178,7 +176,7 @@ fn a_dead_link_is_found_where_only_binds_show_it() {
 
 #[test]
 fn no_cached_search_outlasts_an_empty_server() {
-    let (Some(server), dn) = (empty(), Slapd::dn("person-0")) else { return };
+    let (server, dn) = (empty(), Slapd::dn("person-0"));
     let rules = format!("rules: [{{name: people, base: '{dn}', ttlSeconds: 600, negativeTTLSeconds: 600}}]");
     let configuration = Configuration::in_front_of(&server.endpoint()).section("searchCache", &rules);
     let proxy = configuration.section("upstreamPolicy", BRISK).start();

@@ -23,13 +23,13 @@ use crate::site::{BRISK, Site, with_reader};
 #[test]
 fn a_writer_at_the_standby_is_disconnected_after_its_refusal_and_a_reader_stays() {
     for (refusal, sharing) in [(10, "mode: Off"), (53, "mode: SameCredentials, connections: 1, afterMilliseconds: 0")] {
-        let Some(primary) = slapd(Settings::default()) else { return };
+        let primary = slapd(Settings::default());
         let read_only = match refusal {
             10 => Settings { follows: Some(primary.endpoint()), refers_writes: true, ..Settings::default() },
             _ => Settings { global: "restrict write", ..Settings::default() },
         };
-        let mut servers = [primary, slapd(read_only).unwrap()].map(Server::Slapd);
-        let Some(site) = Site::new(&mut servers, false) else { return };
+        let mut servers = [primary, slapd(read_only)].map(Server::Slapd);
+        let site = Site::new(&mut servers, false);
         let policy = format!("{BRISK}, connectTimeoutSeconds: 60, sharing: {{{sharing}}}");
         site.forwarders[0].set(State::Refused);
         let proxy = site.by_upstreams().section("upstreamPolicy", &policy).start();
@@ -52,9 +52,9 @@ fn a_writer_at_the_standby_is_disconnected_after_its_refusal_and_a_reader_stays(
 
 #[test]
 fn a_refused_writer_that_never_pauses_is_disconnected_after_5_s() {
-    let (Some(primary), Some(standby)) = (slapd(Settings::default()), standby()) else { return };
+    let (primary, standby) = (slapd(Settings::default()), standby());
     let mut servers = [primary, standby].map(Server::Slapd);
-    let Some(site) = Site::new(&mut servers, false) else { return };
+    let site = Site::new(&mut servers, false);
     site.forwarders[0].set(State::Refused);
     let proxy = site.by_upstreams().section("upstreamPolicy", &format!("{BRISK}, connectTimeoutSeconds: 60")).start();
     proxy.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "ldap0")], 0.0);
@@ -74,9 +74,9 @@ fn a_refused_writer_that_never_pauses_is_disconnected_after_5_s() {
 
 #[test]
 fn a_refused_write_has_the_primary_checked_ahead_of_schedule() {
-    let (Some(primary), Some(standby)) = (slapd(Settings::default()), standby()) else { return };
+    let (primary, standby) = (slapd(Settings::default()), standby());
     let mut servers = [primary, standby].map(Server::Slapd);
-    let Some(site) = Site::new(&mut servers, false) else { return };
+    let site = Site::new(&mut servers, false);
     site.forwarders[0].set(State::Refused);
     let policy = "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 300, failureThreshold: 1}";
     let proxy = site.by_upstreams().section("upstreamPolicy", policy).start();
@@ -95,14 +95,14 @@ fn write_once(proxy: &Proxy) -> Result<u32, u32> {
     }
 }
 
-fn standby() -> Option<Slapd> {
+fn standby() -> Slapd {
     slapd(Settings { global: "restrict write", ..Settings::default() })
 }
 
 #[test]
 fn a_primary_that_hides_more_than_its_standby_is_used_after_one_refused_write() {
     let strict = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
-    let (Some(mut primary), Some(standby)) = (slapd(strict), standby()) else { return };
+    let (mut primary, standby) = (slapd(strict), standby());
     let proxy = two(&primary.endpoint(), &standby).start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
     assert_eq!(write_once(&proxy), Ok(53));
@@ -120,7 +120,7 @@ fn a_primary_that_hides_more_than_its_standby_is_used_after_one_refused_write() 
 fn refused_writers_that_come_back_together_all_reach_the_hiding_primary() {
     let strict =
         Settings { access: vec!["to * by self write by users read by * none".to_owned()], ..Settings::default() };
-    let (Some(primary), Some(standby)) = (slapd(strict), standby()) else { return };
+    let (primary, standby) = (slapd(strict), standby());
     let front = Front::before(primary.endpoint(), Arc::new(LogInTogether::default()));
     let proxy = two(&front.endpoint(), &standby).start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
@@ -156,9 +156,9 @@ impl Script for LogInTogether {
 #[test]
 fn a_writer_whose_login_has_not_reached_the_hiding_primary_tests_it_again() {
     let strict = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
-    let (Some(primary), Some(standby)) = (slapd(strict), standby()) else { return };
+    let (primary, standby) = (slapd(strict), standby());
     let mut servers = [primary, standby].map(Server::Slapd);
-    let Some(site) = Site::new(&mut servers, false) else { return };
+    let site = Site::new(&mut servers, false);
     let proxy = site.by_upstreams().section("upstreamPolicy", "connectTimeoutSeconds: 60").start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
     assert_eq!(write_once(&proxy), Ok(53));
@@ -171,7 +171,7 @@ fn a_writer_whose_login_has_not_reached_the_hiding_primary_tests_it_again() {
 #[test]
 fn a_primary_that_lacks_only_the_reader_account_is_used_after_one_refused_write() {
     let writable = Settings { access: vec!["to * by self write by * read".to_owned()], ..Settings::default() };
-    let (Some(primary), Some(standby), scratch) = (slapd(writable), standby(), Scratch::new("reader")) else { return };
+    let (primary, standby, scratch) = (slapd(writable), standby(), Scratch::new("reader"));
     assert_eq!(primary.admin().ask(&request::delete(&Slapd::dn("reader"))).code(), 0);
     let (proxy, writer) = (with_reader(two(&primary.endpoint(), &standby), &scratch).start(), Slapd::dn("service"));
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
@@ -183,9 +183,7 @@ fn a_primary_that_lacks_only_the_reader_account_is_used_after_one_refused_write(
 
 #[test]
 fn an_empty_primary_gets_one_login_of_a_refused_writer_and_its_refusal_is_not_passed_on() {
-    let (Some(primary), Some(standby)) = (slapd(Settings { is_empty: true, ..Settings::default() }), standby()) else {
-        return;
-    };
+    let (primary, standby) = (slapd(Settings { is_empty: true, ..Settings::default() }), standby());
     let (proxy, [writer, other]) = (two(&primary.endpoint(), &standby).start(), ["service", "person-0"].map(Slapd::dn));
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
     let write = request::modify(&writer, &[(Change::Replace, "sn", &[b"written"])]);
@@ -201,9 +199,7 @@ fn an_empty_primary_gets_one_login_of_a_refused_writer_and_its_refusal_is_not_pa
 
 #[test]
 fn the_administrator_who_logs_in_at_an_empty_primary_does_not_make_it_healthy() {
-    let (Some(primary), Some(standby)) = (slapd(Settings { is_empty: true, ..Settings::default() }), standby()) else {
-        return;
-    };
+    let (primary, standby) = (slapd(Settings { is_empty: true, ..Settings::default() }), standby());
     let proxy = two(&primary.endpoint(), &standby).start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
     let before = primary.binds(ADMIN);

@@ -19,9 +19,9 @@ use crate::site::{BRISK, Site};
 
 const PHONES: [&str; 3] = ["phone-0", "phone-1", "phone-2"];
 
-fn primary_and_standby(access: &str) -> Option<[Server; 2]> {
+fn primary_and_standby(access: &str) -> [Server; 2] {
     let primary = Settings { access: vec![access.to_owned()], ..Settings::default() };
-    Some([slapd(primary.clone())?, slapd(Settings { is_replica: true, ..primary })?].map(Server::Slapd))
+    [slapd(primary.clone()), slapd(Settings { is_replica: true, ..primary })].map(Server::Slapd)
 }
 
 /// Starts a proxy at which the three phones have logged in.
@@ -42,8 +42,8 @@ fn binds(server: &Server, uid: &str) -> usize {
 
 #[test]
 fn three_phones_with_old_passwords_send_nobody_else_to_the_standby() {
-    let Some(mut servers) = primary_and_standby("to * by self write by * read") else { return };
-    let Some(site) = Site::new(&mut servers, false) else { return };
+    let mut servers = primary_and_standby("to * by self write by * read");
+    let site = Site::new(&mut servers, false);
     let (proxy, writer) = (start(site.by_upstreams(), ""), Slapd::dn("service"));
     for server in site.servers.iter() {
         PHONES.iter().for_each(|uid| server.set_password(&Slapd::dn(uid), "new"));
@@ -65,8 +65,8 @@ fn three_phones_with_old_passwords_send_nobody_else_to_the_standby() {
 #[test]
 fn a_server_that_refuses_what_another_accepts_is_skipped_for_everybody() {
     for way in ["upstreams", "one name", "connections of their own"] {
-        let Some(mut servers) = primary_and_standby("to * by * read") else { return };
-        let Some(site) = Site::new(&mut servers, false) else { return };
+        let mut servers = primary_and_standby("to * by * read");
+        let site = Site::new(&mut servers, false);
         let proxy = match way {
             "one name" => start(site.by_name(), ""),
             "connections of their own" => start(site.by_upstreams(), "reuseConnections: false"),
@@ -85,8 +85,8 @@ fn a_server_that_refuses_what_another_accepts_is_skipped_for_everybody() {
 
 #[test]
 fn right_passwords_work_soon_after_the_outage_of_a_backend_that_both_servers_share() {
-    let Some(mut servers) = primary_and_standby("to * by * read") else { return };
-    let Some(site) = Site::new(&mut servers, false) else { return };
+    let mut servers = primary_and_standby("to * by * read");
+    let site = Site::new(&mut servers, false);
     let (proxy, people) = (start(site.by_upstreams(), ""), [0, 1, 2, 3, 4, 5].map(|it| format!("person-{it}")));
     let log_in = || people.each_ref().map(|uid| login(&proxy.endpoint(), &Slapd::dn(uid), RIGHT));
     let set_passwords = |password| {
@@ -106,8 +106,8 @@ fn right_passwords_work_soon_after_the_outage_of_a_backend_that_both_servers_sha
 
 #[test]
 fn a_server_that_hides_its_entries_and_comes_back_empty_is_found_by_its_refusals() {
-    let Some(mut servers) = primary_and_standby("to * by users read by * none") else { return };
-    let Some(site) = Site::new(&mut servers, false) else { return };
+    let mut servers = primary_and_standby("to * by users read by * none");
+    let site = Site::new(&mut servers, false);
     let proxy = start(site.by_upstreams(), "");
     site.servers[0].empty();
     assert_eq!(phones_log_in(&proxy), [49; 3]);
@@ -128,7 +128,7 @@ impl Script for HangsAtLogins {
 
 #[test]
 fn a_server_whose_backend_hangs_is_skipped_when_another_accepts_a_login_that_has_timed_out() {
-    let (Some(first), Some(second)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+    let (first, second) = (slapd(Settings::default()), slapd(Settings::default()));
     let front = Front::before(first.endpoint(), Arc::new(HangsAtLogins));
     let both = Configuration::in_front_of(&front.endpoint()).upstream("second", &second.endpoint(), "priority: 1");
     let proxy = both
@@ -145,11 +145,7 @@ fn a_server_whose_backend_hangs_is_skipped_when_another_accepts_a_login_that_has
 /// The forwarder stands for a Service of Kubernetes, whose open connections stay with a pod that it has dropped.
 #[test]
 fn the_second_try_of_a_good_password_avoids_the_connections_to_an_empty_pod() {
-    let (Some(full), Some(empty)) =
-        (slapd(Settings::default()), slapd(Settings { is_empty: true, ..Settings::default() }))
-    else {
-        return;
-    };
+    let (full, empty) = (slapd(Settings::default()), slapd(Settings { is_empty: true, ..Settings::default() }));
     let service = Forwarder::start(full.endpoint().socket_address());
     let proxy = Configuration::in_front_of(&service.endpoint())
         .section("upstreamPolicy", "connectTimeoutSeconds: 60, healthCheck: {enabled: false}")

@@ -24,7 +24,7 @@ fn codes_to_end(client: &mut Connection) -> Vec<(u32, u32)> {
 #[test]
 fn a_pool_is_cut_off_from_a_frozen_server_beside_a_healthy_one() {
     for sharing in ["mode: Off", "mode: SameCredentials, connections: 1, afterMilliseconds: 0"] {
-        let (Some(server), Some(other)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+        let (server, other) = (slapd(Settings::default()), slapd(Settings::default()));
         let (dn, policy) = (Slapd::dn("service"), format!("{BRISK}, sharing: {{{sharing}}}"));
         let proxy = Configuration::in_front_of(&server.endpoint())
             .upstream("other", &other.endpoint(), "priority: 1")
@@ -47,7 +47,7 @@ fn a_pool_is_cut_off_from_a_frozen_server_beside_a_healthy_one() {
 #[test]
 fn a_pool_outlasts_a_long_pause_of_the_only_server() {
     for sharing in ["mode: Off", "mode: SameCredentials, connections: 1, afterMilliseconds: 0"] {
-        let (Some(server), Some(clock)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+        let (server, clock) = (slapd(Settings::default()), slapd(Settings::default()));
         let policy = format!("{BRISK}, sharing: {{{sharing}}}");
         let [proxy, _ticking] = [&server, &clock]
             .map(|it| Configuration::in_front_of(&it.endpoint()).section("upstreamPolicy", &policy).start());
@@ -66,12 +66,12 @@ fn a_pool_outlasts_a_long_pause_of_the_only_server() {
 
 #[test]
 fn idle_logins_stay_at_a_server_that_takes_no_new_connections_although_another_does() {
-    let (Some(first), Some(second)) = (Server::slapd(), Server::slapd()) else { return };
+    let (first, second) = (Server::slapd(), Server::slapd());
     let mut servers = [first, second];
-    let Some(site) = Site::new(&mut servers, false) else { return };
+    let site = Site::new(&mut servers, false);
     let (proxy, dn) = (site.by_upstreams().start(), Slapd::dn("service"));
     let mut pool = [(); 8].map(|()| crowd::log_in(&proxy.endpoint(), &dn, RIGHT));
-    let Server::Slapd(first) = &site.servers[0] else { return };
+    let Server::Slapd(first) = &site.servers[0] else { panic!("not a slapd") };
     site.forwarders[0].set(State::Full);
     // The third test comes after about 20 s, and 5 s after the clients would have been sent away.
     wait::until_true("three tests of an open connection", 3 * PATIENCE, || first.logged("SRCH attr=1.1") >= 3);
@@ -81,9 +81,9 @@ fn idle_logins_stay_at_a_server_that_takes_no_new_connections_although_another_d
 
 #[test]
 fn a_reset_of_all_connections_costs_one_login() {
-    let (Some(first), Some(second)) = (Server::slapd(), Server::slapd()) else { return };
+    let (first, second) = (Server::slapd(), Server::slapd());
     let mut servers = [first, second];
-    let Some(site) = Site::new(&mut servers, false) else { return };
+    let site = Site::new(&mut servers, false);
     let (proxy, dn) = (site.by_upstreams().argument("--workers=1").start(), Slapd::dn("person-0"));
     let mut clients = [(); 6].map(|()| proxy.endpoint().connect());
     assert!(clients.iter_mut().all(|client| client.bind(&dn, RIGHT) == 0));
@@ -94,10 +94,10 @@ fn a_reset_of_all_connections_costs_one_login() {
 
 #[test]
 fn clients_that_stay_return_to_the_better_priority() {
-    let (Some(first), Some(second)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+    let (first, second) = (slapd(Settings::default()), slapd(Settings::default()));
     let mut servers = [first, second].map(Server::Slapd);
-    let Some(site) = Site::new(&mut servers, false) else { return };
-    let Server::Slapd(first) = &site.servers[0] else { return };
+    let site = Site::new(&mut servers, false);
+    let Server::Slapd(first) = &site.servers[0] else { panic!("not a slapd") };
     site.forwarders[0].set(State::Refused);
     let (proxy, dn) = (site.by_upstreams().section("upstreamPolicy", BRISK).start(), Slapd::dn("person-0"));
     let [mut rebinding, mut anonymous, mut logged_in] = [(); 3].map(|()| proxy.endpoint().connect());
@@ -115,7 +115,7 @@ fn clients_that_stay_return_to_the_better_priority() {
 #[test]
 fn a_search_that_never_ends_is_ended_at_a_stop() {
     const SYNC_REQUEST: &str = "1.3.6.1.4.1.4203.1.9.1.1";
-    let Some(server) = slapd(Settings { provides_sync: true, ..Settings::default() }) else { return };
+    let server = slapd(Settings { provides_sync: true, ..Settings::default() });
     server.add_user("first-change", RIGHT);
     let mut proxy = Configuration::in_front_of(&server.endpoint()).section("drain", "timeoutSeconds: 120").start();
     let mut consumer = proxy.endpoint().connect();

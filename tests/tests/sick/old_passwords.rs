@@ -9,7 +9,7 @@ use bindproxy_tests::cluster::Cluster;
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, Proxy, binary};
-use bindproxy_tests::releases::{self, Release};
+use bindproxy_tests::releases;
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
@@ -26,7 +26,7 @@ const BACKEND_DOWN: &str = "{SASL}nobody@answers";
 const CHANGED: &str = "20200101000000Z";
 const POLICY: &str = "cn=five,ou=policies,dc=example,dc=org";
 
-fn locking_at_five() -> Option<Slapd> {
+fn locking_at_five() -> Slapd {
     let policy = format!(
         "dn: {POLICY}\nobjectClass: device\nobjectClass: pwdPolicy\ncn: five\npwdAttribute: userPassword\n\
          pwdLockout: TRUE\npwdMaxFailure: 5\n"
@@ -43,12 +43,12 @@ struct Site {
 }
 
 impl Site {
-    fn start(servers: usize, members: usize, people: usize, cache: &str, has_reader: bool) -> Option<Self> {
+    fn start(servers: usize, members: usize, people: usize, cache: &str, has_reader: bool) -> Self {
         Self::of_programs(servers, &vec![binary(); members], people, cache, has_reader)
     }
 
-    fn of_programs(servers: usize, programs: &[PathBuf], people: usize, cache: &str, has_reader: bool) -> Option<Self> {
-        let servers: Vec<Slapd> = (0..servers).map(|_| locking_at_five()).collect::<Option<_>>()?;
+    fn of_programs(servers: usize, programs: &[PathBuf], people: usize, cache: &str, has_reader: bool) -> Self {
+        let servers: Vec<Slapd> = (0..servers).map(|_| locking_at_five()).collect();
         let add = |number| {
             servers
                 .iter()
@@ -80,7 +80,7 @@ impl Site {
         };
         let site = Self { servers, members, people, _files: files };
         assert!(site.round(0).iter().all(|code| *code == 0));
-        Some(site)
+        site
     }
 
     /// No attribute shows the change, as none shows an outage.
@@ -148,7 +148,7 @@ fn phones_whose_passwords_are_reset_at_once_cause_three_failures_at_most() {
     thread::scope(|scope| {
         for (servers, phones) in [(1, 3), (2, 6)] {
             scope.spawn(move || {
-                let Some(site) = Site::start(servers, 1, phones, BRISK_TRIES, false) else { return };
+                let site = Site::start(servers, 1, phones, BRISK_TRIES, false);
                 site.set_passwords("new");
                 site.refused_rounds(14, Duration::from_millis(500));
                 assert_eq!(site.most_failures(), 3, "{phones} phones");
@@ -159,9 +159,10 @@ fn phones_whose_passwords_are_reset_at_once_cause_three_failures_at_most() {
 
 /// The outage shows at one member. Half of the people return to one of the previous release, which also owns some names.
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn one_extra_try_that_succeeds_lets_everybody_in_at_all_members() {
-    let previous = releases::previous().map_or_else(binary, Release::binary);
-    let Some(site) = Site::of_programs(1, &[binary(), binary(), previous], 40, BRISK_TRIES, false) else { return };
+    let previous = releases::previous().binary();
+    let site = Site::of_programs(1, &[binary(), binary(), previous], 40, BRISK_TRIES, false);
     let fronts: Vec<Endpoint> = site.members.iter().map(Proxy::endpoint).collect();
     let refused = |front, people: &[String]| people.iter().filter(|dn| login(front, dn, RIGHT) != 0).count();
     site.set_passwords(BACKEND_DOWN);
@@ -178,7 +179,7 @@ fn one_extra_try_that_succeeds_lets_everybody_in_at_all_members() {
 
 #[test]
 fn the_records_of_accounts_do_not_prolong_an_outage() {
-    let Some(site) = Site::start(1, 1, 20, BRISK_TRIES, true) else { return };
+    let site = Site::start(1, 1, 20, BRISK_TRIES, true);
     site.set_passwords(BACKEND_DOWN);
     site.refused_rounds(3, Duration::from_millis(1_100));
     site.set_passwords(RIGHT);
@@ -197,7 +198,7 @@ fn a_restart_after_the_repair_does_not_keep_the_victims_of_an_outage_out() {
             [(1, false, Site::restart as _), (1, true, kill), (2, false, Site::restart as _)]
         {
             scope.spawn(move || {
-                let Some(mut site) = Site::start(1, members, 30, BRISK_TRIES, has_reader) else { return };
+                let mut site = Site::start(1, members, 30, BRISK_TRIES, has_reader);
                 site.set_passwords(BACKEND_DOWN);
                 site.refused_rounds(2, Duration::from_millis(1_100));
                 site.set_passwords(RIGHT);
@@ -213,7 +214,7 @@ fn restarts_give_the_phones_of_a_mass_reset_no_more_than_three_failures() {
     thread::scope(|scope| {
         for (members, restarts) in [(1, 4), (3, 2)] {
             scope.spawn(move || {
-                let Some(mut site) = Site::start(1, members, 6, BRISK_TRIES, false) else { return };
+                let mut site = Site::start(1, members, 6, BRISK_TRIES, false);
                 site.set_passwords("new");
                 for _ in 0..restarts {
                     site.refused_rounds(3, Duration::from_millis(600));
@@ -233,7 +234,7 @@ fn at_full_length_no_phone_causes_more_than_three_failures_through_restarts() {
         for (members, restarts) in [(1, 4), (3, 2)] {
             for phones in [3, 6, 200] {
                 scope.spawn(move || {
-                    let Some(mut site) = Site::start(1, members, phones, "firstTTLSeconds: 10", false) else { return };
+                    let mut site = Site::start(1, members, phones, "firstTTLSeconds: 10", false);
                     site.set_passwords("new");
                     // The first restart comes while most phones still have their extra try.
                     site.refused_rounds(4, Duration::from_secs(5));
@@ -257,9 +258,7 @@ fn at_full_length_no_phone_causes_more_than_three_failures() {
         for (servers, members) in [(1, 1), (2, 1), (2, 3)] {
             for phones in [3, 6, 200] {
                 scope.spawn(move || {
-                    let Some(site) = Site::start(servers, members, phones, "firstTTLSeconds: 10", false) else {
-                        return;
-                    };
+                    let site = Site::start(servers, members, phones, "firstTTLSeconds: 10", false);
                     site.set_passwords("new");
                     site.refused_rounds(120, Duration::from_secs(5));
                     let most = site.most_failures();
@@ -277,7 +276,7 @@ fn at_full_length_twenty_people_are_back_within_a_minute_of_an_outage() {
     thread::scope(|scope| {
         for (servers, members, has_reader) in [(1, 1, false), (2, 1, false), (2, 3, false), (1, 3, true)] {
             scope.spawn(move || {
-                let Some(site) = Site::start(servers, members, 20, "firstTTLSeconds: 10", has_reader) else { return };
+                let site = Site::start(servers, members, 20, "firstTTLSeconds: 10", has_reader);
                 site.set_passwords(BACKEND_DOWN);
                 site.refused_rounds(18, Duration::from_secs(10));
                 site.set_passwords(RIGHT);

@@ -27,8 +27,8 @@ fn peak(proxy: &Proxy, seconds: u32) -> (usize, u64) {
 #[test]
 #[ignore = "a measurement of three minutes"]
 fn a_long_silence_of_all_servers_piles_nothing_up() {
-    let mut servers = [Server::slapd().unwrap(), Server::slapd().unwrap()];
-    let site = Site::new(&mut servers, true).unwrap();
+    let mut servers = [Server::slapd(), Server::slapd()];
+    let site = Site::new(&mut servers, true);
     let (proxy, clock) = (site.by_upstreams().start(), Stopwatch::start());
     let (is_over, last_failure, logins) = (AtomicBool::new(false), Mutex::new(Duration::ZERO), AtomicU64::new(0));
     let client = |number: usize| {

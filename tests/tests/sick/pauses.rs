@@ -41,8 +41,8 @@ fn logins_during_pause(front: &Endpoint, server: &Server) -> Vec<u32> {
 
 #[test]
 fn logins_wait_for_the_only_server_while_it_pauses() {
-    let Some(mut servers) = Server::slapd().map(|server| [server]) else { return };
-    let Some(site) = Site::new(&mut servers, true) else { return };
+    let mut servers = [Server::slapd()];
+    let site = Site::new(&mut servers, true);
     let proxy = site.by_upstreams().section("upstreamPolicy", LONG_WAIT).start();
     assert_eq!(logins_during_pause(&proxy.endpoint(), &site.servers[0]), [0; 16]);
     assert_eq!(site.servers[0].binds().iter().sum::<usize>(), 16, "no bind is sent twice");
@@ -63,9 +63,9 @@ fn a_primary_that_stalls_has_the_same_head_start_by_its_srv_record() {
 
 fn stall_beside_standby(configure: fn(&Site<'_>) -> (Configuration, Option<Names>)) {
     let read_only = Settings { global: "restrict write", ..Settings::default() };
-    let (Some(primary), Some(standby)) = (Server::slapd(), slapd(read_only)) else { return };
+    let (primary, standby) = (Server::slapd(), slapd(read_only));
     let mut servers = [primary, Server::Slapd(standby)];
-    let Some(site) = Site::new(&mut servers, true) else { return };
+    let site = Site::new(&mut servers, true);
     // The standby's turn comes a second after `connectTimeoutSeconds`, which a busy machine must not reach.
     let policy = format!("{LONG_WAIT}, connectTimeoutSeconds: 30, healthCheck: {{intervalSeconds: 300}}");
     let (configuration, _names) = configure(&site);
@@ -90,9 +90,9 @@ fn stall_beside_standby(configure: fn(&Site<'_>) -> (Configuration, Option<Names
 /// A fraction of this wait would be longer than the test's patience.
 #[test]
 fn a_long_request_timeout_does_not_keep_logins_from_the_standby() {
-    let (Some(primary), Some(standby)) = (Server::slapd(), Server::slapd()) else { return };
+    let (primary, standby) = (Server::slapd(), Server::slapd());
     let mut servers = [primary, standby];
-    let Some(site) = Site::new(&mut servers, true) else { return };
+    let site = Site::new(&mut servers, true);
     let policy = "requestTimeoutSeconds: 300, healthCheck: {enabled: false}";
     let proxy = site.by_upstreams().section("upstreamPolicy", policy).start();
     site.servers[0].process().freeze();
@@ -102,8 +102,8 @@ fn a_long_request_timeout_does_not_keep_logins_from_the_standby() {
 
 #[test]
 fn a_rush_of_logins_gets_in_at_a_server_that_takes_longer_than_the_connect_timeout() {
-    let Some(mut servers) = Server::slapd().map(|server| [server]) else { return };
-    let Some(site) = Site::new(&mut servers, true) else { return };
+    let mut servers = [Server::slapd()];
+    let site = Site::new(&mut servers, true);
     let proxy = site.by_upstreams().section("upstreamPolicy", LONG_WAIT).start();
     site.forwarders[0].set(State::Slow);
     let results = logins(&proxy.endpoint(), 100, Duration::ZERO, || {
@@ -116,9 +116,9 @@ fn a_rush_of_logins_gets_in_at_a_server_that_takes_longer_than_the_connect_timeo
 
 #[test]
 fn logins_work_in_a_rolling_restart_that_is_faster_than_the_checks() {
-    let (Some(first), Some(second)) = (Server::slapd(), Server::slapd()) else { return };
+    let (first, second) = (Server::slapd(), Server::slapd());
     let mut servers = [first, second];
-    let Some(site) = Site::new(&mut servers, true) else { return };
+    let site = Site::new(&mut servers, true);
     let proxy = site.by_upstreams().section("upstreamPolicy", "connectTimeoutSeconds: 60").start();
     site.forwarders[0].set(State::Refused);
     wait::until_true("the first server to count as down", PATIENCE, || {
@@ -132,10 +132,10 @@ fn logins_work_in_a_rolling_restart_that_is_faster_than_the_checks() {
 
 #[test]
 fn logins_wait_for_a_primary_that_pauses_rather_than_fail_at_an_empty_standby() {
-    let (Some(first), Some(mut second)) = (Server::slapd(), Server::slapd()) else { return };
+    let (first, mut second) = (Server::slapd(), Server::slapd());
     second.empty();
     let mut servers = [first, second];
-    let Some(site) = Site::new(&mut servers, true) else { return };
+    let site = Site::new(&mut servers, true);
     let proxy = site.by_upstreams().section("upstreamPolicy", &format!("{LONG_WAIT}, {BRISK}")).start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[("upstream", "ldap1")], 1.0);
     assert_eq!(logins_during_pause(&proxy.endpoint(), &site.servers[0]), [0; 16]);
@@ -143,8 +143,8 @@ fn logins_wait_for_a_primary_that_pauses_rather_than_fail_at_an_empty_standby() 
 
 #[test]
 fn after_a_long_silence_logins_fail_without_an_attempt_until_the_server_is_back() {
-    let Some(mut servers) = Server::slapd().map(|server| [server]) else { return };
-    let Some(site) = Site::new(&mut servers, true) else { return };
+    let mut servers = [Server::slapd()];
+    let site = Site::new(&mut servers, true);
     let proxy = site.by_upstreams().section("upstreamPolicy", BRISK).start();
     let (front, attempts) = (proxy.endpoint(), || site.forwarders[0].connections());
     assert_eq!(logins(&front, 1, Duration::ZERO, || {}), [0]);

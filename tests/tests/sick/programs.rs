@@ -23,10 +23,10 @@ pub(crate) struct Program {
 }
 
 impl Program {
-    /// Starts Postfix's `postmap` and a program with Java's JNDI. Returns `None` if they are not installed.
-    pub(crate) fn both(server: &Endpoint) -> Option<[Self; 2]> {
-        packages::installed(&[POSTMAP, "/usr/lib/postfix/postfix-ldap.so", JAVA])
-            .then(|| [Self::postmap(server), Self::jndi(server)])
+    /// Starts Postfix's `postmap` and a program with Java's JNDI.
+    pub(crate) fn both(server: &Endpoint) -> [Self; 2] {
+        packages::require(&[POSTMAP, "/usr/lib/postfix/postfix-ldap.so", JAVA]);
+        [Self::postmap(server), Self::jndi(server)]
     }
 
     fn postmap(server: &Endpoint) -> Self {

@@ -30,7 +30,7 @@ fn check_warns_of_the_server_that_the_proxy_skips_in_the_same_words() {
         (Settings { is_empty: true, ..strict() }, strict(), true, "it refuses the account directory.bindDN"),
         (Settings::default(), copied(), false, "dc=example,dc=org lacks the contextCSN"),
     ] {
-        let (Some(first), Some(second)) = (slapd(first), slapd(second)) else { return };
+        let (first, second) = (slapd(first), slapd(second));
         // The first write gives a provider its contextCSN.
         second.add_user("late", "any");
         let (both, scratch) = (two(&first.endpoint(), &second), Scratch::new("reports"));
@@ -47,7 +47,7 @@ fn check_warns_of_the_server_that_the_proxy_skips_in_the_same_words() {
 
 #[test]
 fn check_is_silent_about_equal_servers_and_names_a_suffix_that_only_one_has() {
-    let (Some(server), Some([empty, filled])) = (slapd(Settings::default()), empty_and_filled()) else { return };
+    let (server, [empty, filled]) = (slapd(Settings::default()), empty_and_filled());
     let warnings = |first: &Slapd| health_warnings(&two(&first.endpoint(), &filled).start());
     assert_eq!(warnings(&server), [""; 0]);
     let warnings = warnings(&empty);
@@ -60,8 +60,8 @@ fn check_is_silent_about_equal_servers_and_names_a_suffix_that_only_one_has() {
 #[test]
 fn a_server_that_has_worked_is_not_blamed_on_the_settings_when_it_pauses_or_stops() {
     for (has_tls, is_paused) in [(true, true), (false, true), (true, false)] {
-        let Some(mut servers) = Server::slapd().map(|server| [server]) else { return };
-        let Some(site) = Site::new(&mut servers, has_tls) else { return };
+        let mut servers = [Server::slapd()];
+        let site = Site::new(&mut servers, has_tls);
         let proxy = site.by_upstreams().section("upstreamPolicy", BRISK).start();
         wait::until_true("a check", PATIENCE, || site.servers[0].log().contains("SRCH attr=contextCSN"));
         let expected = if is_paused {

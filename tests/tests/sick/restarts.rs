@@ -8,10 +8,10 @@ use crate::server::slapd;
 
 #[test]
 fn idle_programs_connect_again_without_an_error() {
-    let Some(mut server) = slapd(Settings::default()) else { return };
+    let mut server = slapd(Settings::default());
     let policy = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
     let mut proxy = Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", policy).start();
-    let Some(mut programs) = Program::both(&proxy.endpoint()) else { return };
+    let mut programs = Program::both(&proxy.endpoint());
     let mut look_up = || programs.each_mut().map(Program::look_up);
     assert_eq!(look_up(), [Ok(()), Ok(())]);
 

@@ -59,11 +59,11 @@ pub(crate) fn asked(variable: &str) -> Option<u64> {
 }
 
 /// Plays the `usual` seeds side by side with one step each, or whole stories for the time that is asked for.
-fn promise_holds(test: &str, usual: &[u64], servers: usize, start: fn() -> Option<Server>) {
+fn promise_holds(test: &str, usual: &[u64], servers: usize, start: fn() -> Server) {
     let (watch, time) = (Stopwatch::start(), asked("MINUTES").map(|minutes| Duration::from_secs(minutes * 60)));
     let (next, broken) = (AtomicU64::new(asked("SEED").unwrap_or(0)), AtomicU64::new(0));
     let player = |mut seed: Option<u64>, steps| {
-        let Some(mut servers) = (0..servers).map(|_| start()).collect::<Option<Vec<_>>>() else { return };
+        let mut servers = (0..servers).map(|_| start()).collect::<Vec<_>>();
         let is_time_left = || time.is_some_and(|time| watch.elapsed() < time);
         while let Some(seed) = seed.take().or_else(|| is_time_left().then(|| next.fetch_add(1, Ordering::Relaxed))) {
             let story = Story::draw(seed, servers.len(), steps);
@@ -113,7 +113,7 @@ impl Story {
 
     fn play(&self, servers: &mut [Server]) -> Result<Vec<Duration>, String> {
         let before: Vec<_> = servers.iter().map(Server::binds).collect();
-        let Some(mut site) = Site::new(servers, self.has_tls) else { return Ok(Vec::new()) };
+        let mut site = Site::new(servers, self.has_tls);
         let policy = format!("strategy: {}, sharing: {{{}}}", self.strategy, self.sharing);
         let plain =
             if self.has_one_name { site.by_name() } else { site.by_upstreams() }.section("upstreamPolicy", &policy);

@@ -39,27 +39,27 @@ pub(crate) fn entries() -> String {
     accounts().iter().enumerate().map(entry).collect()
 }
 
-pub(crate) fn slapd(settings: Settings) -> Option<Slapd> {
+pub(crate) fn slapd(settings: Settings) -> Slapd {
     Slapd::start(&Settings { entries: entries(), ..settings })
 }
 
 impl Server {
-    pub(crate) fn slapd() -> Option<Self> {
-        slapd(Settings::default()).map(Self::Slapd)
+    pub(crate) fn slapd() -> Self {
+        Self::Slapd(slapd(Settings::default()))
     }
 
-    pub(crate) fn server_389() -> Option<Self> {
-        let mut server = Self::Server389(DirectoryServer389::start()?);
+    pub(crate) fn server_389() -> Self {
+        let mut server = Self::Server389(DirectoryServer389::start());
         server.stop();
         server.start_again();
         server.start_afresh();
-        Some(server)
+        server
     }
 
     /// Ends the failures and the locks of an earlier story.
     pub(crate) fn start_afresh(&mut self) {
         match self {
-            Self::Slapd(_) => *self = Self::slapd().unwrap(),
+            Self::Slapd(_) => *self = Self::slapd(),
             Self::Server389(server) => {
                 delete_all(&mut server.admin());
                 add_all(&mut server.admin());

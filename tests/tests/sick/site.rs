@@ -54,7 +54,7 @@ pub(crate) struct Site<'a> {
 }
 
 impl<'a> Site<'a> {
-    pub(crate) fn new(servers: &'a mut [Server], has_tls: bool) -> Option<Self> {
+    pub(crate) fn new(servers: &'a mut [Server], has_tls: bool) -> Self {
         let (scratch, port) = (Scratch::new("sick"), ports::free());
         let forwarder = |server: &Server| {
             let endpoint = if has_tls { server.ldaps() } else { server.endpoint() };
@@ -62,8 +62,8 @@ impl<'a> Site<'a> {
         };
         let authority = |server: &Server| std::fs::read_to_string(server.ldaps().ca_file.unwrap()).unwrap();
         let ca_file = has_tls.then(|| scratch.write("ca.crt", servers.iter().map(authority).collect::<String>()));
-        let untrusted_server = Slapd::shared()?.ldaps().socket_address();
-        Some(Self { forwarders: servers.iter().map(forwarder).collect(), servers, ca_file, untrusted_server, scratch })
+        let untrusted_server = Slapd::shared().ldaps().socket_address();
+        Self { forwarders: servers.iter().map(forwarder).collect(), servers, ca_file, untrusted_server, scratch }
     }
 
     pub(crate) fn server_name(&self) -> String {

@@ -8,14 +8,14 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use crate::harmless::{during_checks, is_sick, two};
 use crate::server::{RIGHT, slapd};
 
-pub(crate) fn empty_and_filled() -> Option<[Slapd; 2]> {
+pub(crate) fn empty_and_filled() -> [Slapd; 2] {
     let with = |second_suffix| slapd(Settings { second_suffix, ..Settings::default() });
-    Some([with(SecondSuffix::Empty)?, with(SecondSuffix::Filled)?])
+    [with(SecondSuffix::Empty), with(SecondSuffix::Filled)]
 }
 
 #[test]
 fn a_primary_with_an_empty_database_is_used_until_somebody_logs_in_below_that_one() {
-    let Some([primary, standby]) = empty_and_filled() else { return };
+    let [primary, standby] = empty_and_filled();
     let (proxy, dn) = (two(&primary.endpoint(), &standby).start(), Slapd::dn("person-0"));
     let search = request::search(GUEST, Scope::Base, &request::present("sn"), &["sn"], 0);
     during_checks(&primary, || {

@@ -13,12 +13,11 @@ use crate::site::{ILLNESSES, Illness, Site};
 /// Just after the second check, which is the worst moment for both.
 const ONSET: Duration = Duration::from_millis(5_500);
 
-type Start = fn() -> Option<Server>;
+type Start = fn() -> Server;
 
-/// Returns `None` if the servers are not installed.
-fn served_again(front: Front, start: Start, illness: Illness) -> Option<Result<Duration, String>> {
-    let mut servers = [start()?, start()?];
-    let mut site = Site::new(&mut servers, true)?;
+fn served_again(front: Front, start: Start, illness: Illness) -> Result<Duration, String> {
+    let mut servers = [start(), start()];
+    let mut site = Site::new(&mut servers, true);
     let (mut proxy, mut haproxy) = (None, None);
     let endpoint = match front {
         Front::Bindproxy => proxy.insert(site.by_upstreams().start()).endpoint(),
@@ -29,7 +28,7 @@ fn served_again(front: Front, start: Start, illness: Illness) -> Option<Result<D
     let served = site.suffer(0, illness, &clients);
     let log = proxy.map(|proxy| proxy.log()).or(haproxy.map(|(process, _)| process.log())).unwrap_or_default();
     assert!(!log.contains("ldap/second is DOWN"), "the comparison is unfair: {log}");
-    Some(served.map_err(|report| format!("{report}\n{log}")))
+    served.map_err(|report| format!("{report}\n{log}"))
 }
 
 fn side_by_side<T: Send>(cases: &[(Start, Illness)], play: impl Fn(Start, Illness) -> T + Sync) -> Vec<T> {
@@ -47,9 +46,8 @@ fn cases() -> Vec<(Start, Illness)> {
 
 #[test]
 fn clients_are_served_again_whatever_the_first_server_has() {
-    let outcomes = side_by_side(&cases(), |start, illness| {
-        Some((illness, served_again(Front::Bindproxy, start, illness)?.err()?))
-    });
+    let outcomes =
+        side_by_side(&cases(), |start, illness| Some((illness, served_again(Front::Bindproxy, start, illness).err()?)));
     let unserved: Vec<_> =
         outcomes.into_iter().flatten().map(|(illness, report)| format!("{illness:?}: {report}")).collect();
     assert!(unserved.is_empty(), "{}", unserved.join("\n"));
@@ -60,10 +58,7 @@ fn clients_are_served_again_whatever_the_first_server_has() {
 fn beside_haproxy() {
     let column = |front| {
         side_by_side(&cases(), |start, illness| {
-            served_again(front, start, illness)
-                .unwrap()
-                .inspect_err(|report| println!("{front:?}, {illness:?}: {report}"))
-                .ok()
+            served_again(front, start, illness).inspect_err(|report| println!("{front:?}, {illness:?}: {report}")).ok()
         })
     };
     let (ours, theirs) = (column(Front::Bindproxy), column(Front::Haproxy));

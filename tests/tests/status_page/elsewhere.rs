@@ -7,8 +7,8 @@ use crate::Fixture;
 
 #[test]
 fn a_viewer_who_has_signed_in_sees_both_numbers_and_the_places() {
-    let Some(fixture) = Fixture::open("elsewhere") else { return };
-    let Some(browser) = Browser::start() else { return };
+    let fixture = Fixture::open("elsewhere");
+    let browser = Browser::start();
     let dn = fixture.slapd.add_user_with("amoreau", "right", &[("displayName", "Alice Moreau")]);
     assert_eq!(login(&fixture.proxy.endpoint(), &dn, "right"), 0);
     (0..2).for_each(|_| assert_eq!(login(&fixture.slapd.endpoint(), &dn, "old"), 49));

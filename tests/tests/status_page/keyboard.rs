@@ -7,8 +7,8 @@ use crate::{Fixture, OLD_PASSWORD};
 
 #[test]
 fn sign_in_look_up_and_forget_with_the_keyboard_alone() {
-    let Some(fixture) = Fixture::open("keyboard") else { return };
-    let Some(browser) = Browser::start() else { return };
+    let fixture = Fixture::open("keyboard");
+    let browser = Browser::start();
     let long_name = format!("uid={}", "W".repeat(496));
     (0..3).for_each(|_| assert_eq!(login(&fixture.proxy.endpoint(), &long_name, OLD_PASSWORD), 49));
 

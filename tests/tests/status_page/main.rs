@@ -34,13 +34,13 @@ struct Fixture {
 
 impl Fixture {
     /// Opens a page for the help desk. `name` makes the people of one test different from those of others.
-    fn open(name: &str) -> Option<Self> {
+    fn open(name: &str) -> Self {
         Self::with(name, "login: {viewers: \"(title=help desk)\", flushers: \"(title=administrator)\"}")
     }
 
     /// `fields` are further ones of `statusPage`.
-    fn with(name: &str, fields: &str) -> Option<Self> {
-        let slapd = Slapd::shared()?;
+    fn with(name: &str, fields: &str) -> Self {
+        let slapd = Slapd::shared();
         let address = ports::free_address();
         let proxy = Configuration::in_front_of(&slapd.endpoint())
             .section("directory", "")
@@ -53,7 +53,7 @@ impl Fixture {
         let alice = slapd.add_user(&format!("alice-{name}"), "new");
         (0..5).for_each(|_| assert_eq!(login(&proxy.endpoint(), &alice, OLD_PASSWORD), 49));
         assert_eq!(slapd.failures(&alice), 1);
-        Some(Self { slapd, proxy, address, alice })
+        Self { slapd, proxy, address, alice }
     }
 
     /// Points the proxy at a port on which nothing listens.

@@ -5,7 +5,7 @@ use crate::{Fixture, OLD_PASSWORD};
 
 #[test]
 fn only_some_may_read_and_only_some_may_forget() {
-    let Some(fixture) = Fixture::open("rights") else { return };
+    let fixture = Fixture::open("rights");
     let alice = ("name", "alice-rights");
 
     let (status, answer) = Visitor::new(&fixture).ask("/status?name=alice-rights", &[], &[]);
@@ -38,7 +38,7 @@ fn only_some_may_read_and_only_some_may_forget() {
 
 #[test]
 fn a_sign_in_says_that_the_directory_is_down() {
-    let Some(fixture) = Fixture::open("down") else { return };
+    let fixture = Fixture::open("down");
     fixture.lose_directory();
     let (status, answer) = Visitor::new(&fixture).sign_in("viewer-down", "right");
     assert!(status == 503 && answer.contains("The directory does not answer, so nobody can sign in"), "{answer}");
@@ -46,7 +46,7 @@ fn a_sign_in_says_that_the_directory_is_down() {
 
 #[test]
 fn a_wrong_password_costs_one_failure_and_strangers_cost_none() {
-    let Some(fixture) = Fixture::open("guesses") else { return };
+    let fixture = Fixture::open("guesses");
     let [viewer, stranger] = ["viewer-guesses", "stranger-guesses"].map(bindproxy_tests::slapd::Slapd::dn);
     let visitor = Visitor::new(&fixture);
     for _ in 0..4 {
@@ -71,7 +71,7 @@ fn a_wrong_password_costs_one_failure_and_strangers_cost_none() {
 #[test]
 fn a_trusted_reverse_proxy_signs_users_in_by_a_header() {
     let fields = "proxyLogin: {userHeader: X-Forwarded-User, trustedCIDRs: [127.0.0.1/32]}";
-    let Some(fixture) = Fixture::with("forwarded", fields) else { return };
+    let fixture = Fixture::with("forwarded", fields);
     let visitor = Visitor::new(&fixture);
     let jonas = ["X-Forwarded-User: jonas"];
     assert_eq!(visitor.ask("/status", &[], &[]).0, 403);
@@ -80,13 +80,13 @@ fn a_trusted_reverse_proxy_signs_users_in_by_a_header() {
     assert_eq!(visitor.ask("/status/forget", &[("name", "alice-forwarded")], &jonas).0, 403);
     // The same header from an address that is not the reverse proxy's.
     let fields = fields.replace("127.0.0.1", "127.0.0.2");
-    let Some(fixture) = Fixture::with("forged", &fields) else { return };
+    let fixture = Fixture::with("forged", &fields);
     assert_eq!(Visitor::new(&fixture).ask("/status", &[], &jonas).0, 403);
 }
 
 #[test]
 fn without_a_login_only_this_host_may_use_the_page() {
-    let Some(fixture) = Fixture::with("local", "") else { return };
+    let fixture = Fixture::with("local", "");
     let visitor = Visitor::new(&fixture);
     assert_eq!(visitor.ask("/status?name=alice-local", &[], &[]).0, 200);
     assert_eq!(visitor.ask("/status", &[], &["Host: evil.example"]).0, 403, "DNS rebinding");

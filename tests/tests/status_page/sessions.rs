@@ -18,7 +18,7 @@ fn add_administrator(slapd: &Slapd, name: &str) -> String {
 
 /// Signs an administrator in, does something to the account, and asserts that the next request flushes nothing.
 fn ends_the_session(name: &str, act: impl FnOnce(&Slapd, &str)) {
-    let Some(fixture) = Fixture::open(name) else { return };
+    let fixture = Fixture::open(name);
     let (dn, alice) = (add_administrator(fixture.slapd, name), format!("alice-{name}"));
     let visitor = Visitor::signed_in(&fixture, name);
     let token = visitor.token(&format!("/status/forget?name={alice}"));
@@ -63,7 +63,7 @@ fn a_new_account_with_the_same_name_does_not_inherit_the_session() {
 
 #[test]
 fn a_session_outlasts_a_lock_an_edit_and_an_outage() {
-    let Some(fixture) = Fixture::open("lasting") else { return };
+    let fixture = Fixture::open("lasting");
     let (slapd, dn) = (fixture.slapd, add_administrator(fixture.slapd, "lasting"));
     let visitor = Visitor::signed_in(&fixture, "lasting");
     let may_flush = || visitor.ask("/status/forget?name=alice-lasting", &[], &[]).0 == 200;
@@ -80,7 +80,7 @@ fn a_session_outlasts_a_lock_an_edit_and_an_outage() {
 fn a_reverse_proxy_does_not_sign_a_disabled_account_in() {
     let fields = "proxyLogin: {userHeader: X-Forwarded-User, trustedCIDRs: [127.0.0.1/32]}, \
                   login: {viewers: '(title=administrator)'}";
-    let Some(fixture) = Fixture::with("behind", fields) else { return };
+    let fixture = Fixture::with("behind", fields);
     let dn = add_administrator(fixture.slapd, "behind");
     let status = || Visitor::new(&fixture).ask("/status", &[], &["X-Forwarded-User: behind"]).0;
     assert_eq!(status(), 200);

@@ -10,7 +10,7 @@ use bindproxy_tests::{ports, process};
 
 #[test]
 fn a_viewer_cannot_read_whose_password_was_guessed() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let address = ports::free_address();
     let proxy = Configuration::in_front_of(&slapd.endpoint())
         .section("directory", "")

@@ -7,7 +7,7 @@ use crate::visitor::Visitor;
 
 #[test]
 fn a_full_table_of_names_is_shown_with_its_remedy() {
-    let Some(fixture) = Fixture::open("warned") else { return };
+    let fixture = Fixture::open("warned");
     let visitor = Visitor::signed_in(&fixture, "viewer-warned");
     let is_warned = || visitor.ask("/status", &[], &[]).1.contains("raise cache.maxEntries");
     assert!(!is_warned());

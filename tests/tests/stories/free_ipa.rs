@@ -23,7 +23,7 @@ fn add_account(ipa: &FreeIpa, name: &str) -> String {
 
 #[test]
 fn guesses_under_both_names_leave_the_account_open() {
-    let Some(ipa) = FreeIpa::shared() else { return };
+    let ipa = FreeIpa::shared();
     let dn = add_account(ipa, "two-trees");
     let reading = reading(ipa, "two-trees-reader", &[LOGIN_ATTRIBUTES, POLICY_ATTRIBUTES]);
     let (status, output) = check(&reading.proxy);
@@ -38,7 +38,7 @@ fn guesses_under_both_names_leave_the_account_open() {
 
 #[test]
 fn a_lock_follows_from_the_count_the_times_and_the_policy() {
-    let Some(ipa) = FreeIpa::shared() else { return };
+    let ipa = FreeIpa::shared();
     let dn = add_account(ipa, "derived");
     let reading = reading(ipa, "derived-reader", &[LOGIN_ATTRIBUTES, POLICY_ATTRIBUTES]);
     for (count, failed_ago, unlocked_ago, locked, failures) in [
@@ -59,7 +59,7 @@ fn a_lock_follows_from_the_count_the_times_and_the_policy() {
 
 #[test]
 fn each_missing_permission_is_named() {
-    let Some(ipa) = FreeIpa::shared() else { return };
+    let ipa = FreeIpa::shared();
     add_account(ipa, "unpermitted");
     for (reader, permission, words) in [
         ("policy-reader", POLICY_ATTRIBUTES, "hides how many failed binds"),
@@ -76,7 +76,7 @@ fn each_missing_permission_is_named() {
 
 #[test]
 fn with_the_permission_that_check_prints_the_account_of_an_application_is_never_held_back() {
-    let Some(ipa) = FreeIpa::shared() else { return };
+    let ipa = FreeIpa::shared();
     add_account(ipa, "beside-wiki");
     let application = ipa.add_system_account("wiki", "right");
     let reading = reading(ipa, "wiki-reader", &[LOGIN_ATTRIBUTES, POLICY_ATTRIBUTES]);

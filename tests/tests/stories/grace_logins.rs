@@ -78,7 +78,7 @@ fn with_directory(ipa: &FreeIpa, reader: &str, files: &Scratch) -> Configuration
 
 #[test]
 fn directly_an_old_password_uses_up_the_grace_logins_and_locks() {
-    let Some(ipa) = FreeIpa::shared() else { return };
+    let ipa = FreeIpa::shared();
     let account = Account::add(ipa, "grace-direct", 2);
     account.reset();
     // A reset unlocks, and FreeIPA ignores failures that have the same second.
@@ -97,7 +97,7 @@ fn directly_an_old_password_uses_up_the_grace_logins_and_locks() {
 
 #[test]
 fn after_a_reset_an_old_password_costs_one_failure_in_every_mode() {
-    let Some(ipa) = FreeIpa::shared() else { return };
+    let ipa = FreeIpa::shared();
     let files = Scratch::new("grace");
     let reading = with_directory(ipa, "grace-reset-reader", &files);
     let proxies = [
@@ -128,7 +128,7 @@ fn after_a_reset_an_old_password_costs_one_failure_in_every_mode() {
 
 #[test]
 fn a_right_password_is_told_of_its_expiry_until_that_is_lifted() {
-    let Some(ipa) = FreeIpa::shared() else { return };
+    let ipa = FreeIpa::shared();
     let files = Scratch::new("grace");
     let proxy = guessing::start(&with_directory(ipa, "grace-lifted-reader", &files).section("softLockout", ""));
     let proxy = &proxy.endpoint();
@@ -151,9 +151,10 @@ fn a_right_password_is_told_of_its_expiry_until_that_is_lifted() {
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn beside_a_member_of_0_5_0_she_is_in_at_either_once_the_expiry_is_lifted() {
-    let Some(ipa) = FreeIpa::shared() else { return };
-    let Some(release) = releases::since("085b858").into_iter().next() else { return };
+    let ipa = FreeIpa::shared();
+    let release = releases::since("085b858")[0];
     let files = Scratch::new("grace");
     let updated = with_directory(ipa, "grace-mixed-reader", &files).section("softLockout", "");
     let cluster = Cluster::new(&files.join("cluster"), "corp", 2);
@@ -195,7 +196,7 @@ fn beside_a_member_of_0_5_0_she_is_in_at_either_once_the_expiry_is_lifted() {
 
 #[test]
 fn guesses_at_an_expired_account_keep_to_the_budget_and_nobody_else_hears_of_its_expiry() {
-    let Some(ipa) = FreeIpa::shared() else { return };
+    let ipa = FreeIpa::shared();
     let files = Scratch::new("grace");
     let proxy = guessing::start(&with_directory(ipa, "grace-guessed-reader", &files).section("softLockout", ""));
     let [expired, other] = ["grace-guessed", "grace-bystander"].map(|user| Account::add(ipa, user, 0));
@@ -215,7 +216,7 @@ fn guesses_at_an_expired_account_keep_to_the_budget_and_nobody_else_hears_of_its
 
 #[test]
 fn explain_blames_an_expired_password_only_under_a_grace_limit() {
-    let Some(ipa) = FreeIpa::shared() else { return };
+    let ipa = FreeIpa::shared();
     let files = Scratch::new("grace");
     let proxy = guessing::start(&with_directory(ipa, "grace-explained-reader", &files));
     for grace_limit in [-1, 0] {

@@ -12,7 +12,7 @@ use crate::setup::{Kind, Policy};
 
 #[test]
 fn free_ipa_counts_at_the_real_entry_and_a_reset_unlocks() {
-    let Some(ipa) = FreeIpa::shared() else { return };
+    let ipa = FreeIpa::shared();
     let (dn, front) = (ipa.add_user("scripted", "right"), ipa.endpoint());
     front::replace(&mut ipa.admin(), &dn, &[("krbPwdPolicyReference", &ipa.add_policy("scripted", 4, 3600, 0))]);
     let root = Entry::read(&mut front.connect(), "", &["ipaDomainLevel"]).unwrap();
@@ -29,7 +29,7 @@ fn free_ipa_counts_at_the_real_entry_and_a_reset_unlocks() {
 
 #[test]
 fn the_failures_of_three_controllers_add_up_at_the_first() {
-    let Some(domain) = directory::of(Kind::ThreeControllers) else { return };
+    let domain = directory::of(Kind::ThreeControllers);
     domain.add_user(&mut domain.admin(), "scripted", "right", Some(Policy::for_good(3)));
     let (dn, controllers) = (domain.dn("scripted"), <[_; 3]>::try_from(domain.servers()).unwrap());
     let mut admins = controllers.each_ref().map(|controller| controller.connect());

@@ -22,11 +22,7 @@ fn openldap() {
 
 #[test]
 fn slapd_with_a_wrong_clock() {
-    promises_hold(
-        directory::openldap::behind().map(|slapd| slapd as _),
-        "slapd_with_a_wrong_clock",
-        4_800_000..4_800_024,
-    );
+    promises_hold(directory::openldap::behind(), "slapd_with_a_wrong_clock", 4_800_000..4_800_024);
 }
 
 #[test]
@@ -95,7 +91,7 @@ fn seeds(usual: Range<u64>) -> (Range<u64>, Option<Duration>) {
 
 /// As many stories run at once as there are `usual` seeds.
 fn answers_are_true(kind: Kind, test: &str, usual: Range<u64>) {
-    let Some(directory) = directory::of(kind) else { return };
+    let directory = directory::of(kind);
     let at_once = asked("AT_ONCE").unwrap_or(usual.end - usual.start);
     let (seeds, time) = seeds(usual);
     let (watch, next, outcomes) = (Stopwatch::start(), AtomicU64::new(seeds.start), Mutex::new(Vec::new()));
@@ -128,8 +124,7 @@ fn answers_are_true(kind: Kind, test: &str, usual: Range<u64>) {
     coverage.assert_enough(Run::of(asked("SEED"), asked("MINUTES")));
 }
 
-fn promises_hold(directory: Option<&'static dyn Directory>, test: &str, usual: Range<u64>) {
-    let Some(directory) = directory else { return };
+fn promises_hold(directory: &'static dyn Directory, test: &str, usual: Range<u64>) {
     let (seeds, time) = seeds(usual);
     let (watch, mut next, mut logins, mut broken) = (Stopwatch::start(), seeds.start, 0, 0);
     let mut checked = 0;

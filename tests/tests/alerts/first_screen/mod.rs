@@ -66,7 +66,7 @@ fn shown(figure: impl std::fmt::Display, colour: &str) -> Shown {
 
 #[test]
 fn the_first_screen_shows_what_a_phone_a_guesser_and_a_locked_account_have_caused() {
-    let Some(slapd) = Slapd::start(&Settings { shows_lockout: true, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { shows_lockout: true, ..Settings::default() });
     slapd.modify("cn=default,ou=policies,dc=example,dc=org", &[(Change::Replace, "pwdMaxFailure", &[b"5"])]);
     for user in USERS {
         let password = if user == "heidi" { SPRAYED } else { "right" };
@@ -79,8 +79,8 @@ fn the_first_screen_shows_what_a_phone_a_guesser_and_a_locked_account_have_cause
     let proxy = basis.clone().section("cache", "mode: Shadow").start();
     let mut site = Site { slapd, front: proxy.endpoint() };
 
-    let Some(operator) = Viewer::on_kubernetes(proxy.admin_address()) else { return };
-    let hosts = Viewer::of_guide(GUIDE, "bindproxy.example.org", proxy.admin_address(), &operator).expect("Prometheus");
+    let operator = Viewer::on_kubernetes(proxy.admin_address());
+    let hosts = Viewer::of_guide(GUIDE, "bindproxy.example.org", proxy.admin_address(), &operator);
     let viewers = [hosts, operator];
     viewers.iter().for_each(Viewer::wait_for_first_scrape);
     let assert_shown = |truth: &BTreeMap<&str, Shown>| viewers.each_ref().map(|viewer| viewer.wait_until_shown(truth));

@@ -20,15 +20,15 @@ pub(super) struct Viewer {
 
 impl Viewer {
     /// Scrapes the proxy as the pod of a BindProxy, with the operator's relabelling.
-    pub(super) fn on_kubernetes(proxy: SocketAddr) -> Option<Self> {
-        let prometheus = Prometheus::start(&[])?;
+    pub(super) fn on_kubernetes(proxy: SocketAddr) -> Self {
+        let prometheus = Prometheus::start(&[]);
         let labels = json!({"app.kubernetes.io/name": "bindproxy", "app.kubernetes.io/instance": "corp"});
         prometheus.set_pods(&json!({"items": [pod("mail", "corp-0", &labels, proxy, "admin")]}));
-        Some(Self { name: "the operator", prometheus, proxy })
+        Self { name: "the operator", prometheus, proxy }
     }
 
     /// Scrapes the proxy as a guide says, but every second. Like most, this Prometheus also scrapes another program.
-    pub(super) fn of_guide(guide: &'static str, host: &str, proxy: SocketAddr, other: &Self) -> Option<Self> {
+    pub(super) fn of_guide(guide: &'static str, host: &str, proxy: SocketAddr, other: &Self) -> Self {
         let read = |file: &str| {
             std::fs::read_to_string(format!("{}/../{file}", env!("CARGO_MANIFEST_DIR"))).expect("a file of the manual")
         };
@@ -44,7 +44,7 @@ impl Viewer {
         );
         let scratch = Scratch::new("prometheus");
         scratch.write("bindproxy-alerts.yaml", read("deploy/examples/prometheus/alerts.yaml"));
-        Some(Self { name: guide, prometheus: Prometheus::configured(&configuration, scratch)?, proxy })
+        Self { name: guide, prometheus: Prometheus::configured(&configuration, scratch), proxy }
     }
 
     pub(super) fn wait_for_first_scrape(&self) {

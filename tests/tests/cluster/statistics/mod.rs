@@ -166,6 +166,7 @@ fn members_that_hang_or_die_during_a_hand_over_cost_no_failure_and_add_no_count(
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn a_single_proxy_keeps_its_counts_in_a_state_file_that_an_earlier_release_reads() {
     let mut site = Site::start(1, "Enforce");
     let began = site.counted_since();
@@ -182,7 +183,7 @@ fn a_single_proxy_keeps_its_counts_in_a_state_file_that_an_earlier_release_reads
     assert_eq!(site.report()["total"], expected);
     assert!(!is_as_early(site.counted_since(), began));
 
-    let Some(release) = releases::since("085b858").into_iter().next() else { return };
+    let release = releases::since("085b858")[0];
     for program in [release.binary(), binary()] {
         site.members[0].set_program(&program);
         site.roll();
@@ -192,8 +193,9 @@ fn a_single_proxy_keeps_its_counts_in_a_state_file_that_an_earlier_release_reads
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn a_release_that_hands_nothing_over_leaves_a_gap() {
-    let Some(release) = releases::since("085b858").into_iter().next() else { return };
+    let release = releases::since("085b858")[0];
     let mut site = Site::start(2, "Enforce");
     let owners = site.add_people("owner", 1);
     site.members[1].set_program(&release.binary());

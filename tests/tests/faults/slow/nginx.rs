@@ -15,9 +15,7 @@ const NGINX: &str = "/usr/sbin/nginx";
 
 #[test]
 fn the_address_of_a_client_passes_nginx() {
-    if !packages::installed(&[NGINX]) {
-        return;
-    }
+    packages::require(&[NGINX]);
     let [front, back, secure_front, secure_back] = [(); 4].map(|()| ports::free_address());
     let header = "proxyProtocol: {mode: V1, trustedCIDRs: [127.0.0.1/32]}";
     let (directory, proxy) = fixture_with(|c| {

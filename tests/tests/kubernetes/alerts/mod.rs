@@ -54,15 +54,14 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    /// `None` when Prometheus is not installed and may be left out.
-    pub(crate) fn over(namespaces: &[&str]) -> Option<Self> {
+    pub(crate) fn over(namespaces: &[&str]) -> Self {
         let rules: Vec<String> = ["proxy-alerts.yaml", "operator-alerts.yaml"].map(|file| hasty(&rules(file))).into();
-        let prometheus = Prometheus::start(&rules)?;
+        let prometheus = Prometheus::start(&rules);
         let mut namespaces: Vec<String> = namespaces.iter().map(|&name| name.to_owned()).collect();
         namespaces.push(SYSTEM.to_owned());
         let watch = Self { prometheus, namespaces };
         watch.look();
-        Some(watch)
+        watch
     }
 
     /// What discovery would notice by itself: pods that came and went.

@@ -1,17 +1,15 @@
 //! Alerts about pods that see different peers, or reach different directories.
 
 use bindproxy_tests::kubernetes::network::Cuts;
-use bindproxy_tests::kubernetes::{Upstream, cluster, with_namespace};
+use bindproxy_tests::kubernetes::{Upstream, with_namespace};
 
 use super::{QUICK, Watch};
 
 #[test]
+#[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn alerts_fire_for_a_partition_and_for_a_pod_without_a_directory() {
-    if cluster().own_or_skip("the alerts about a cut network").is_none() {
-        return;
-    }
     with_namespace("alerts-network", |namespace| {
-        let Some(watch) = Watch::over(&[namespace.name()]) else { return };
+        let watch = Watch::over(&[namespace.name()]);
         let directory = Upstream::shared();
         let proxies =
             namespace.bind_proxy("corp", &format!("replicas: 2\nupstreams: [{}]\n{QUICK}", directory.clear("dc1")));

@@ -12,9 +12,8 @@ use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::dashboard::Dashboard;
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{LDAP_PORT, Outcome, login};
-use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::upstream::{clear, scripted};
-use bindproxy_tests::kubernetes::{Clients, Namespace, Upstream, cluster, with_namespace};
+use bindproxy_tests::kubernetes::{Clients, Namespace, Upstream, with_namespace};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait;
@@ -26,7 +25,7 @@ const MEMBERS: u16 = 7946;
 #[test]
 fn alerts_fire_for_failing_directories_and_every_panel_has_data() {
     with_namespace("alerts-upstreams", |namespace| {
-        let Some(watch) = Watch::over(&[namespace.name()]) else { return };
+        let watch = Watch::over(&[namespace.name()]);
         let mut directory = Upstream::start(Settings { shows_lockout: true, ..Settings::default() });
         let other = Upstream::shared();
         let corp = namespace.bind_proxy(
@@ -103,7 +102,7 @@ fn alerts_fire_for_failing_directories_and_every_panel_has_data() {
 #[test]
 fn alerts_fire_for_storms_full_caches_many_connections_and_rejected_peers() {
     with_namespace("alerts-clients", |namespace| {
-        let Some(watch) = Watch::over(&[namespace.name()]) else { return };
+        let watch = Watch::over(&[namespace.name()]);
         let directory = Upstream::shared();
         let proxies = namespace.bind_proxy(
             "corp",
@@ -146,12 +145,10 @@ fn alerts_fire_for_storms_full_caches_many_connections_and_rejected_peers() {
 }
 
 #[test]
+#[cfg_attr(not(e2e_full), ignore = "takes minutes: make e2e-full")]
 fn alerts_fire_for_refused_configurations_and_expiring_certificates() {
-    if !full_or_skip("the test of the alerts about configurations and certificates") {
-        return;
-    }
     with_namespace("alerts-configuration", |namespace| {
-        let Some(watch) = Watch::over(&[namespace.name()]) else { return };
+        let watch = Watch::over(&[namespace.name()]);
         let directory = Upstream::shared();
         let scratch = Scratch::new("certificates");
         let authority = Authority::new(scratch.path());
@@ -190,15 +187,13 @@ fn alerts_fire_for_refused_configurations_and_expiring_certificates() {
 }
 
 #[test]
+#[cfg_attr(
+    any(not(e2e_full), lacks = "own_cluster"),
+    ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
+)]
 fn pods_that_hang_or_restart() {
-    if !full_or_skip("the test of the alerts about pods that hang") {
-        return;
-    }
-    if cluster().own_or_skip("pods_that_hang_or_restart").is_none() {
-        return;
-    }
     with_namespace("alerts-pods", |namespace| {
-        let Some(watch) = Watch::over(&[namespace.name()]) else { return };
+        let watch = Watch::over(&[namespace.name()]);
         let proxies =
             namespace.bind_proxy("corp", &format!("replicas: 1\nupstreams: [{}]", Upstream::shared().clear("dc1")));
         proxies.ready();

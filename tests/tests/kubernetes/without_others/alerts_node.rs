@@ -1,21 +1,18 @@
 //! The alert about pods that run with different configurations.
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
-use bindproxy_tests::kubernetes::extent::full_or_skip;
-use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, cluster, components};
+use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, components};
 
 use crate::alerts::Watch;
 
 #[test]
+#[cfg_attr(
+    any(not(e2e_full), lacks = "own_cluster"),
+    ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
+)]
 fn config_drift_fires_when_a_node_keeps_an_old_configuration() {
-    if !full_or_skip("the alert about a node that lags") {
-        return;
-    }
-    if cluster().own_or_skip("the alert about a node that lags").is_none() {
-        return;
-    }
     alone_with_namespace("alerts-node", |namespace| {
-        let Some(watch) = Watch::over(&[namespace.name()]) else { return };
+        let watch = Watch::over(&[namespace.name()]);
         let directory = Upstream::shared();
         let proxies = namespace.bind_proxy(
             "corp",

@@ -3,7 +3,6 @@
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use bindproxy_tests::kubernetes::cluster::{RELEASE, SYSTEM};
-use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::kubectl::{kubectl, kubectl_with_input, must};
 use bindproxy_tests::kubernetes::{Namespace, Upstream, alone_with_namespace, cluster};
 
@@ -12,12 +11,10 @@ use crate::alerts::{self, Watch};
 
 /// Logins never depend on it, so that all of this is about changes that do not come about.
 #[test]
+#[cfg_attr(not(e2e_full), ignore = "takes minutes: make e2e-full")]
 fn alerts_fire_when_the_operator_has_no_leader_is_down_or_fails() {
-    if !full_or_skip("the test of the alerts about the operator") {
-        return;
-    }
     alone_with_namespace("alerts-operator", |namespace| {
-        let Some(watch) = Watch::over(&[namespace.name()]) else { return };
+        let watch = Watch::over(&[namespace.name()]);
         let outcome = catch_unwind(AssertUnwindSafe(|| body(namespace, &watch)));
         let restored = catch_unwind(AssertUnwindSafe(|| cluster().install(&[])));
         if let Err(panic) = outcome.and(restored) {

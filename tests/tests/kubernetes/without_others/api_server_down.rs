@@ -8,7 +8,6 @@ use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{LDAP_PORT, Outcome, login};
 use bindproxy_tests::kubernetes::cluster::ADMIN_PORT;
 use bindproxy_tests::kubernetes::components::{CONTROL_PLANE, stop};
-use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::installation::operators;
 use bindproxy_tests::kubernetes::{Clients, Pod, Upstream, alone_with_namespace, figures};
 use bindproxy_tests::scrape;
@@ -20,15 +19,13 @@ const RECONNECTED: Duration = Duration::from_secs(150);
 /// Clients and pods need no API server, not even a pod that crashes meanwhile; the operator waits for it in patience and
 /// goes on where it was.
 #[test]
+#[cfg_attr(
+    any(not(e2e_full), lacks = "own_cluster"),
+    ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
+)]
 fn without_the_api_server_everybody_serves() {
-    if !full_or_skip("the outage of the API server") {
-        return;
-    }
     alone_with_namespace("api-down", |namespace| {
         let cluster = namespace.cluster();
-        if cluster.own_or_skip("the API server's end").is_none() {
-            return;
-        }
         let directory = Upstream::shared();
         let slapd = &directory.slapd;
         let proxies = namespace.bind_proxy("corp", &format!("replicas: 3\nupstreams: [{}]", directory.clear("dc1")));

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
 use bindproxy_tests::kubernetes::components::{self, CONTROL_PLANE};
-use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, cluster, extent};
+use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, cluster};
 
 use crate::plugin::Helpdesk;
 
@@ -38,11 +38,9 @@ impl Drop for CachedDns {
 }
 
 #[test]
+#[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn a_healthy_rollout_gives_no_warning_and_passes_the_check() {
-    let Some(own) = cluster().own_or_skip("cached DNS") else { return };
-    if !extent::full_or_skip("cached DNS") {
-        return;
-    }
+    let own = cluster().own();
     alone_with_namespace("cached-dns", |namespace| {
         let _dns = CachedDns::begin(own);
         let proxies = namespace.three_connected(Upstream::shared());

@@ -13,7 +13,6 @@ use kube::api::Api;
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::{RELEASE, SYSTEM, cluster, repository};
-use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::kubectl::{kubectl, must};
 use bindproxy_tests::kubernetes::{
     Clients, Cluster, Namespace, Pod, Proxies, Upstream, alone_with_namespace, figures, released, with_namespace,
@@ -29,10 +28,8 @@ const CRD: &str = "bindproxies.bindproxy.io";
 /// Clients keep their connections all the time. `N-1` is the chart as it is, with a lower version, another definition and
 /// other values.
 #[test]
+#[cfg_attr(not(e2e_full), ignore = "takes minutes: make e2e-full")]
 fn uninstall_reinstall_and_upgrade_leave_the_proxies_alone() {
-    if !full_or_skip("the reinstallation of the chart") {
-        return;
-    }
     changing_the_release("helm", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("helm", "right");
@@ -89,11 +86,12 @@ fn uninstall_reinstall_and_upgrade_leave_the_proxies_alone() {
 /// The operator, the chart and the proxies are those of the previous release. Pods with the default image are replaced,
 /// the others stay, and the directory sees each stale password once.
 #[test]
+#[cfg_attr(
+    any(lacks = "history", lacks = "own_cluster"),
+    ignore = "needs the history of git and a cluster that was started here"
+)]
 fn an_update_from_the_previous_release_fails_no_login_and_forgets_no_failure() {
-    let Some(release) = releases::previous() else { return };
-    if cluster().own_or_skip("the update from the previous release").is_none() {
-        return;
-    }
+    let release = releases::previous();
     changing_the_release("update", |namespace| {
         std::thread::scope(|scope| {
             scope.spawn(|| released::load_proxy(release));
@@ -163,10 +161,8 @@ fn an_update_from_the_previous_release_fails_no_login_and_forgets_no_failure() {
 
 /// BindProxies in the values come with the release, are asked by `helm test`, and go when they leave the values.
 #[test]
+#[cfg_attr(not(e2e_full), ignore = "takes minutes: make e2e-full")]
 fn helm_test_asks_the_proxies_of_the_values() {
-    if !full_or_skip("`helm test`") {
-        return;
-    }
     changing_the_release("helm-test", |namespace| {
         let directory = Upstream::shared();
         let bind_proxies = format!(

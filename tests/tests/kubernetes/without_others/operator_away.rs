@@ -7,7 +7,6 @@ use rustix::process::Signal;
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::ADMIN_PORT;
-use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::installation::{changed, holder, operators};
 use bindproxy_tests::kubernetes::{Clients, Cluster, Namespace, Pod, Proxies, Upstream, alone_with_namespace, figures};
 use bindproxy_tests::scrape;
@@ -71,15 +70,10 @@ fn without_the_operator_everything_goes_on() {
 
 /// A crash in the middle of a rollout: the container starts again, has the lease as before, and the rollout ends once.
 #[test]
+#[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn a_killed_operator_goes_on_where_it_was() {
-    if !full_or_skip("the killed operator") {
-        return;
-    }
     alone_with_namespace("operator-killed", |namespace| {
         let cluster = namespace.cluster();
-        if cluster.own_or_skip("the killed operator").is_none() {
-            return;
-        }
         let directory = Upstream::shared();
         // There are no clients, so the rollout needs no long pauses.
         let pauses = "rollout: {minReadySeconds: 0}\ndrain: {preStopSeconds: 2}";
@@ -114,9 +108,6 @@ fn a_killed_operator_goes_on_where_it_was() {
 /// never both work. One that ends in order gives the lease back: its lease would last longer than the test waits.
 #[test]
 fn the_other_operator_takes_over() {
-    if !full_or_skip("the change of the leader") {
-        return;
-    }
     alone_with_namespace("operator-ha", |namespace| {
         let cluster = namespace.cluster();
         let directory = Upstream::shared();

@@ -10,7 +10,6 @@ use bindproxy_operator::crd::BindProxy;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Service, ServiceAccount};
 
-use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::installation::{changed, operators};
 use bindproxy_tests::kubernetes::pods::Usage;
 use bindproxy_tests::kubernetes::{Namespace, Upstream, alone_with_namespace, figures};
@@ -32,15 +31,12 @@ const APPLIED: Duration = Duration::from_secs(900);
 
 /// The target: 30 MB with one BindProxy, next to no time on a processor, and no write while nothing changes.
 #[test]
+#[cfg_attr(
+    any(not(e2e_full), lacks = "own_cluster"),
+    ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
+)]
 fn the_idle_operator_stays_below_30_mb_with_one_bind_proxy() {
-    if !full_or_skip("one BindProxy at rest") {
-        return;
-    }
     alone_with_namespace("footprint", |namespace| {
-        let cluster = namespace.cluster();
-        if cluster.own_or_skip("the operator's footprint").is_none() {
-            return;
-        }
         let directory = Upstream::shared();
         let proxies = namespace.bind_proxy("corp", &format!("replicas: 1\nupstreams: [{}]", directory.clear("dc1")));
         proxies.ready();
@@ -51,15 +47,13 @@ fn the_idle_operator_stays_below_30_mb_with_one_bind_proxy() {
 
 /// The target: 100 MB with 500 BindProxies; the rest as with one.
 #[test]
+#[cfg_attr(
+    any(not(e2e_full), lacks = "own_cluster"),
+    ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
+)]
 fn the_idle_operator_stays_below_100_mb_with_500_bind_proxies() {
-    if !full_or_skip("500 BindProxies at rest") {
-        return;
-    }
     alone_with_namespace("footprint-500", |namespace| {
         let cluster = namespace.cluster();
-        if cluster.own_or_skip("the operator's footprint").is_none() {
-            return;
-        }
         let directory = Upstream::shared();
         let proxies = namespace.bind_proxy("corp", &format!("replicas: 1\nupstreams: [{}]", directory.clear("dc1")));
         proxies.ready();

@@ -4,7 +4,6 @@ use std::process::Command;
 
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
 use bindproxy_tests::kubernetes::cluster::repository;
-use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::registry::Registry;
 use bindproxy_tests::kubernetes::{Cluster, Namespace, Upstream, alone_with_namespace, cluster, figures, installation};
 use bindproxy_tests::process;
@@ -13,13 +12,13 @@ use bindproxy_tests::wait::Stopwatch;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// The going-live guide also pulls its images from a registry, in every run.
 #[test]
+#[cfg_attr(
+    any(not(e2e_full), lacks = "own_cluster"),
+    ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
+)]
 fn a_release_installs_from_its_registry_without_values() {
-    if !full_or_skip("the release in a registry") {
-        return;
-    }
-    let Some(own) = cluster().own_or_skip("the release in a registry") else { return };
+    let own = cluster().own();
     alone_with_namespace("published", |namespace| {
         let watch = Stopwatch::start();
         let published = process::run(Command::new(repository().join("deploy/project.sh")).arg("registry"));

@@ -9,6 +9,7 @@ const VALUES: &str = "charts/bindproxy-operator/values.yaml";
 
 /// The suite's own images take precedence over those in the file.
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_operator_works_with_the_values_of_each_release() {
     alone_with_namespace("released-values", |namespace| {
         let scratch = Scratch::new("values");

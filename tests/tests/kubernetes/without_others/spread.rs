@@ -1,21 +1,18 @@
 //! Pods of a BindProxy spread over the nodes by default, also where nodes have no zone, as on one's own machines.
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
-use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::nodes::{addresses, spread};
-use bindproxy_tests::kubernetes::{Namespace, Pod, Upstream, alone_with_namespace, cluster};
+use bindproxy_tests::kubernetes::{Namespace, Pod, Upstream, alone_with_namespace};
 
 /// A node that fails takes no more than its share with it, though another node has more room.
 #[test]
+#[cfg_attr(
+    any(not(e2e_full), lacks = "own_cluster"),
+    ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
+)]
 fn pods_spread_evenly_although_one_node_is_fuller() {
-    if !full_or_skip("the spread of pods") {
-        return;
-    }
     // Alone, because what others put on a node counts too.
     alone_with_namespace("spread", |namespace| {
-        if cluster().own_or_skip("the spread over nodes").is_none() {
-            return;
-        }
         let nodes = addresses();
         fill(namespace, nodes.keys().next().expect("a node"));
         let directory = Upstream::shared();

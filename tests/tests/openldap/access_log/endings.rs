@@ -26,7 +26,7 @@ fn wait_until_forwarded(client: &mut Connection) {
 #[test]
 fn an_operation_without_an_answer_is_logged_as_abandoned_or_cut_off() {
     for sharing in ["Off", "SameCredentials"] {
-        let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+        let slapd = Slapd::start(&Settings::default());
         let (dn, log) = (slapd.add_user("patient", "right"), Log::new());
         let policy = format!("{PATIENT}, sharing: {{mode: {sharing}, connections: 1, afterMilliseconds: 0}}");
         let configuration = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", &policy);
@@ -54,7 +54,7 @@ fn an_operation_without_an_answer_is_logged_as_abandoned_or_cut_off() {
 
 #[test]
 fn operations_that_the_end_of_the_proxy_cuts_off_are_logged() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let (dn, log) = (slapd.add_user("drained", "right"), Log::new());
     let configuration = Configuration::in_front_of(&slapd.endpoint())
         .section("upstreamPolicy", PATIENT)
@@ -74,7 +74,7 @@ fn operations_that_the_end_of_the_proxy_cuts_off_are_logged() {
 
 #[test]
 fn a_search_that_has_waited_for_an_equal_one_is_logged_once() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let (dn, log) = (slapd.add_user("waiting", "right"), Log::new());
     let configuration = Configuration::in_front_of(&slapd.endpoint())
         .section("upstreamPolicy", PATIENT)
@@ -127,7 +127,7 @@ fn what_the_proxy_refuses_is_logged_with_the_address_from_the_proxy_header() {
 
 #[test]
 fn a_reload_changes_what_is_logged_of_open_connections() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let (dn, log) = (slapd.add_user("access-reloaded", "right"), Log::new());
     let without = Configuration::in_front_of(&slapd.endpoint()).argument("--workers=1");
     let proxy = without.start();
@@ -147,7 +147,7 @@ fn a_reload_changes_what_is_logged_of_open_connections() {
 
 #[test]
 fn a_looping_device_makes_no_event_of_its_own_even_at_a_locked_account() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let (dn, log) = (slapd.add_user("access-looping", "right"), Log::new());
     let proxy = logging_to(&Configuration::in_front_of(&slapd.endpoint()), &log.file, "OCSF", ALL).start();
     let mut device = proxy.endpoint().connect();

@@ -40,9 +40,8 @@ fn masked(mut event: Value) -> Value {
 
 #[test]
 fn the_page_shows_real_output() {
-    let Some(slapd) = Slapd::start(&Settings::default()).filter(|_| packages::installed(&["/usr/bin/jq"])) else {
-        return;
-    };
+    packages::require(&["/usr/bin/jq"]);
+    let slapd = Slapd::start(&Settings::default());
     let page = page();
     let (alice, bob, log) = (slapd.add_user("alice", "right"), slapd.add_user("bob", "right"), Log::new());
     let configuration = Configuration::default().upstream("ldap1", &slapd.endpoint(), "").argument("--workers=1");
@@ -65,9 +64,8 @@ fn the_page_shows_real_output() {
 
 #[test]
 fn the_page_finds_the_clients_without_tls_and_those_of_an_account() {
-    let Some(slapd) = Slapd::start(&Settings::default()).filter(|_| packages::installed(&["/usr/bin/jq"])) else {
-        return;
-    };
+    packages::require(&["/usr/bin/jq"]);
+    let slapd = Slapd::start(&Settings::default());
     let ([alice, wiki], log) = (["alice", "wiki"].map(|user| slapd.add_user(user, "right")), Log::new());
     let proxy = logging_to(&Configuration::in_front_of(&slapd.endpoint()), &log.file, "OCSF", "Logins").start();
     for (host, dn, password, code) in
@@ -88,7 +86,7 @@ fn the_page_finds_the_clients_without_tls_and_those_of_an_account() {
 
 #[test]
 fn start_tls_shows_from_the_next_operation_on() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     for format in ["OCSF", "ECS"] {
         let log = Log::new();
         let proxy = logging_to(&Configuration::in_front_of(&slapd.endpoint()), &log.file, format, ALL).start();

@@ -48,7 +48,7 @@ fn stalled_pipe(path: &Path) -> File {
 
 #[test]
 fn at_a_full_disk_clients_are_served_and_every_event_is_counted() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let dn = slapd.add_user("access-full", "right");
     let proxy = logging_to(&caching(slapd), Path::new("/dev/full"), "OCSF", ALL).start();
     search(&mut log_in(&proxy.endpoint(), &dn, "right"), 10);
@@ -59,7 +59,7 @@ fn at_a_full_disk_clients_are_served_and_every_event_is_counted() {
 
 #[test]
 fn a_stalled_reader_holds_up_neither_a_reload_nor_the_end() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let (dn, stalled, log) = (slapd.add_user("access-replaced", "right"), Log::new(), Log::new());
     let _pipe = stalled_pipe(&stalled.file);
     let to_pipe = logging_to(&caching(slapd), &stalled.file, "ECS", ALL);
@@ -83,7 +83,7 @@ mod slow {
 
     #[test]
     fn a_stalled_reader_costs_searches_first_and_bounded_memory() {
-        let Some(slapd) = Slapd::shared() else { return };
+        let slapd = Slapd::shared();
         let (dn, log) = (slapd.add_user("access-stalled", "right"), Log::new());
         let pipe = stalled_pipe(&log.file);
         let proxy = logging_to(&caching(slapd), &log.file, "ECS", ALL).start();
@@ -118,7 +118,7 @@ mod slow {
     /// Needs root.
     #[test]
     fn a_disk_that_fills_up_keeps_only_whole_lines() {
-        let Some(slapd) = Slapd::shared() else { return };
+        let slapd = Slapd::shared();
         let log = Log::new();
         let (program, disk) = (log.file.with_file_name("on-small-disk"), log.file.with_file_name("disk"));
         let mount = format!("mount -t tmpfs -o size=64k none {}", disk.display());

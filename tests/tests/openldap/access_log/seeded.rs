@@ -165,7 +165,7 @@ fn assert_fits_schema(Event(event): &Event) {
 }
 
 fn play(format: &str, sharing: &str) {
-    let Some(slapd) = Slapd::start(&Settings { entries: listed_people(5, 0), ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { entries: listed_people(5, 0), ..Settings::default() });
     let seed = std::env::var("BINDPROXY_SIMULATION_SEED").map_or(57, |seed| seed.parse().unwrap());
     println!("BINDPROXY_SIMULATION_SEED={seed}");
     let [first, second, victim] = ["first", "second", "victim"].map(|uid| slapd.add_user(uid, SECRET));

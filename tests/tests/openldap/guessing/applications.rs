@@ -36,7 +36,7 @@ fn sentence(proxy: &Proxy, dn: &str) -> String {
 
 #[test]
 fn sixteen_pods_get_26_passwords_checked_and_the_wiki_works() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let (configuration, [webmail, wiki]) = naming(site.soft_lockout(""), ["Webmail", "Wiki"]);
     let proxy = start(&configuration);
     for (front, checked, at_wiki) in [(&webmail, 26, 0), (&proxy.endpoint(), 46, 49)] {
@@ -53,7 +53,7 @@ fn sixteen_pods_get_26_passwords_checked_and_the_wiki_works() {
 
 #[test]
 fn three_typing_errors_over_several_pods_leave_the_last_attempt_to_the_owner() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let (configuration, [webmail]) = naming(site.soft_lockout(""), ["Webmail"]);
     let proxy = start(&configuration);
     let unnamed = proxy.endpoint();
@@ -79,7 +79,7 @@ fn three_typing_errors_over_several_pods_leave_the_last_attempt_to_the_owner() {
 
 #[test]
 fn two_applications_at_one_address_are_told_apart() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let (configuration, [webmail, wiki]) = naming(site.soft_lockout(""), ["Webmail", "Wiki"]);
     let proxy = start(&configuration);
     let [alice, bob] = ["alice", "bob"].map(|user| site.add_known_account(user, &wiki));
@@ -98,7 +98,7 @@ fn two_applications_at_one_address_are_told_apart() {
 
 #[test]
 fn one_phone_through_16_pods_and_two_members_is_one_row() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let dn = site.add_account("alice");
     let files = Scratch::new("members");
     let configuration = site.soft_lockout("").section("applications", WEBMAIL);
@@ -120,7 +120,7 @@ fn one_phone_through_16_pods_and_two_members_is_one_row() {
 
 #[test]
 fn without_a_name_one_phone_through_12_pods_is_one_device_and_one_row() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let address = ports::free_address();
     let configuration = site
         .soft_lockout("")
@@ -146,7 +146,7 @@ fn without_a_name_one_phone_through_12_pods_is_one_device_and_one_row() {
 
 #[test]
 fn the_page_and_the_sprays_name_the_application_and_audit_events_keep_each_address() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let files = Scratch::new("audit");
     let address = ports::free_address();
     let configuration = site
@@ -178,7 +178,7 @@ fn the_page_and_the_sprays_name_the_application_and_audit_events_keep_each_addre
 
 #[test]
 fn many_listeners_give_no_more_guesses_than_many_addresses() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let names: [String; 16] = std::array::from_fn(|number| format!("App{number}"));
     let (configuration, fronts) = naming(site.soft_lockout(""), names.each_ref().map(String::as_str));
     let proxy = start(&configuration);
@@ -195,7 +195,7 @@ fn many_listeners_give_no_more_guesses_than_many_addresses() {
 
 #[test]
 fn a_reload_names_open_connections_and_a_new_name_lifts_a_stop_for_a_few_guesses() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let dn = site.add_known_account("alice", &front);

@@ -16,29 +16,29 @@ pub(super) fn right_password_after(guesses: usize, proxy: &Proxy, dn: &str) -> u
     clients.iter_mut().map(|client| client.frame().code()).last().unwrap()
 }
 
-fn site_with_hidden_account() -> Option<(Site, Proxy, String)> {
+fn site_with_hidden_account() -> (Site, Proxy, String) {
     let hidden = format!("to dn.base={} by anonymous auth by * none", Slapd::dn("hidden"));
-    let site = Site::start(&Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() })?;
+    let site = Site::start(&Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() });
     let proxy = start(&site.soft_lockout("").argument("--workers=1"));
     let dn = site.add_known_account("hidden", &proxy.endpoint());
-    Some((site, proxy, dn))
+    (site, proxy, dn)
 }
 
 #[test]
 fn the_last_of_300_binds_meets_the_lock_of_an_account_that_the_reader_cannot_see() {
-    let Some((site, proxy, dn)) = site_with_hidden_account() else { return };
+    let (site, proxy, dn) = site_with_hidden_account();
     assert_eq!((right_password_after(299, &proxy, &dn), site.slapd.locked(&dn)), (49, true));
 }
 
 #[test]
 fn twenty_wrong_passwords_at_once_do_not_lock_it() {
-    let Some((site, proxy, dn)) = site_with_hidden_account() else { return };
+    let (site, proxy, dn) = site_with_hidden_account();
     assert_eq!((right_password_after(20, &proxy, &dn), site.slapd.locked(&dn)), (0, false));
 }
 
 #[test]
 fn nor_do_they_lock_an_account_while_the_reader_account_is_refused() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let files = Scratch::new("reader");
     let reader = format!("bindDN: '{}', passwordFile: {}", Slapd::dn("gone"), files.write("password", "x").display());
     let proxy = Configuration::in_front_of(&site.slapd.endpoint())
@@ -70,7 +70,7 @@ mod slow {
             is_accepted
         });
         let settings = Settings { saslauthd: Some(files.join("mux")), ..Settings::default() };
-        let Some((site, policy)) = site_with_exemption(&settings) else { return };
+        let (site, policy) = site_with_exemption(&settings);
         let dn = site.add_account("alice");
         exempt(&site, &dn, &policy);
         site.slapd.modify(&dn, &[(Change::Replace, "userPassword", &[b"{SASL}alice"])]);

@@ -16,7 +16,7 @@ use crate::every_directory::pasted_names::run;
 
 #[test]
 fn three_members_count_the_guesses_together() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let files = Scratch::new("members");
     let cluster = Cluster::new(files.path(), "corp", 3);
     let members = [0, 1, 2].map(|number| {
@@ -62,7 +62,7 @@ fn spellings(user: &str) -> Vec<String> {
 /// An account's record keeps only 32 names. The last spellings are used for no guess.
 #[test]
 fn all_spellings_of_a_name_have_one_limit() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     for (user, used) in [("few", 5), ("many", 70)] {
@@ -80,7 +80,7 @@ fn all_spellings_of_a_name_have_one_limit() {
 
 #[test]
 fn the_login_of_the_status_page_has_the_same_limit() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let address = ports::free_address();
     let page = format!("address: '{address}', login: {{viewers: '(uid=alice)'}}");
     let proxy = start(&site.soft_lockout("").section("statusPage", &page));
@@ -115,7 +115,7 @@ fn the_login_of_the_status_page_has_the_same_limit() {
 #[test]
 fn a_flood_of_other_names_displaces_neither_the_count_nor_the_stop() {
     const NAMES: usize = 500;
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout("").section("cache", "maxEntries: 50, firstTTLSeconds: 900"));
     let front = proxy.endpoint();
     let [counted, stopped] = ["counted", "stopped"].map(|user| site.add_known_account(user, &front));

@@ -13,7 +13,7 @@ use crate::every_directory::pasted_names::run;
 
 #[test]
 fn the_stop_ends_when_the_lock_would_have_ended() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     site.set_policy(&[("pwdLockoutDuration", "4")]);
     let proxy = start(&site.soft_lockout(""));
     stop_ends_with_the_lock_time(&site.slapd, &proxy.endpoint(), &site.add_account("alice"), Duration::from_secs(4));
@@ -21,7 +21,7 @@ fn the_stop_ends_when_the_lock_would_have_ended() {
 
 #[test]
 fn a_change_of_the_password_through_the_proxy_ends_the_stop_at_the_next_read() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let dn = site.add_known_account("alice", &front);
@@ -36,7 +36,7 @@ fn a_change_of_the_password_through_the_proxy_ends_the_stop_at_the_next_read() {
 
 #[test]
 fn a_reload_without_a_limit_frees_everybody() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout("extraGuesses: 0"));
     let front = proxy.endpoint();
     let dn = site.add_known_account("alice", &front);
@@ -52,7 +52,7 @@ fn a_reload_without_a_limit_frees_everybody() {
 
 #[test]
 fn a_flush_gives_the_guesser_one_more_allowance_and_a_flush_of_all_gives_none() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let dn = site.add_known_account("alice", &front);

@@ -61,7 +61,7 @@ fn unprotected_guesses(proxy: &Proxy) -> f64 {
 
 #[test]
 fn sixty_guesses_after_a_restart_lock_nobody_at_a_directory_that_is_far_away() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let files = Scratch::new("moved-up");
     let link = link_to(&site, 100);
     let proxy = start(&moved_up(&site, &link.endpoint(), &["alice"], &files));
@@ -90,7 +90,7 @@ impl Script for HeldReads {
 
 #[test]
 fn while_reads_hang_she_gets_past_a_few_guesses_and_a_burst_meets_the_lock() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let files = Scratch::new("moved-up");
     let held = Arc::new(HeldReads::default());
     let directory = Front::before(site.slapd.endpoint(), held.clone());
@@ -116,7 +116,7 @@ mod slow {
 
     #[test]
     fn her_password_does_not_overtake_the_guesses_before_it() {
-        let Some(site) = Site::start(&Settings::default()) else { return };
+        let site = Site::start(&Settings::default());
         let files = Scratch::new("moved-up");
         let link = link_to(&site, 20);
         let users = ["alice", "bob", "carol"];
@@ -137,7 +137,7 @@ mod slow {
         // Without the right to disclose it, slapd denies that the entry exists.
         let hidden = format!("to dn.base={} by anonymous =x by * none", Slapd::dn("alice"));
         let settings = Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() };
-        let Some(mut site) = Site::start(&settings) else { return };
+        let mut site = Site::start(&settings);
         let held = Arc::new(HeldReads { is_released: true.into() });
         let directory = Front::before(site.slapd.endpoint(), held.clone());
         let proxy = start(&with_soft_lockout(&directory.endpoint(), "").argument("--workers=1"));

@@ -61,16 +61,16 @@ const WRITES: [(&str, Write); 5] = [
 ];
 
 /// Starts a site at which the reader cannot see the accounts whose names begin with `hidden`.
-fn site() -> Option<Site> {
+fn site() -> Site {
     let access = vec![
         format!("to dn.subtree={BOOK} by users write"),
         format!("to dn.regex=^uid=hidden[^,]*,{PEOPLE}$ by anonymous auth by * none"),
         "to * by * read".to_owned(),
     ];
-    let site = Site::start(&Settings { access, ..Settings::default() })?;
+    let site = Site::start(&Settings { access, ..Settings::default() });
     front::add(&mut site.slapd.admin(), BOOK, &[("objectClass", "organizationalUnit")]);
     site.add_account("colleague");
-    Some(site)
+    site
 }
 
 /// Writes before every second guess, so that the count before a prevented lock would never add up.
@@ -83,7 +83,7 @@ fn guess_and_write(slapd: &Slapd, front: &Endpoint, user: &str, guesses: usize, 
 
 #[test]
 fn no_write_renews_the_allowance_or_ends_a_stop() {
-    let Some(site) = site() else { return };
+    let site = site();
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let mut guessed = Vec::new();
@@ -100,7 +100,7 @@ fn no_write_renews_the_allowance_or_ends_a_stop() {
 
 #[test]
 fn a_stop_needs_a_flush_after_an_unlock() {
-    let Some(site) = site() else { return };
+    let site = site();
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let dn = site.add_known_account("alice", &front);
@@ -114,7 +114,7 @@ fn a_stop_needs_a_flush_after_an_unlock() {
 
 #[test]
 fn no_write_gives_an_attempt_to_an_account_that_the_reader_cannot_see_and_a_flush_does() {
-    let Some(site) = site() else { return };
+    let site = site();
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let dn = site.add_known_account("hidden", &front);

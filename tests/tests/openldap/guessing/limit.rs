@@ -11,7 +11,7 @@ use bindproxy_tests::wait::Stopwatch;
 /// Two are forwarded, four more would have locked the account, and half of the 40 extra guesses follow.
 #[test]
 fn one_address_gets_26_passwords_checked() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let [in_time, too_late] = ["in-time", "too-late"].map(|user| site.add_known_account(user, &front));
@@ -24,7 +24,7 @@ fn one_address_gets_26_passwords_checked() {
 /// A phone that polls would otherwise give the guesser a new allowance every minute.
 #[test]
 fn logins_of_the_owner_do_not_renew_the_extra_guesses() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let dn = site.add_known_account("alice", &front);
@@ -37,7 +37,7 @@ fn logins_of_the_owner_do_not_renew_the_extra_guesses() {
 
 #[test]
 fn guesses_from_many_addresses_stop_everybody_at_the_proxy_and_nobody_at_the_directory() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let [dn, colleague] = ["alice", "bob"].map(|user| site.add_known_account(user, &front));
@@ -55,7 +55,7 @@ fn guesses_from_many_addresses_stop_everybody_at_the_proxy_and_nobody_at_the_dir
 
 #[test]
 fn without_extra_guesses_everybody_is_stopped_one_failure_after_the_directory_would_have_locked() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout("extraGuesses: 0"));
     let front = proxy.endpoint();
     let [in_time, too_late] = ["in-time", "too-late"].map(|user| site.add_known_account(user, &front));
@@ -72,7 +72,7 @@ fn ten_thousand_binds_of_a_stopped_source_cost_the_directory_one_read_in_check_s
     const CHECK_SECONDS: u64 = 2;
     const CONNECTIONS: usize = 4;
     const BINDS: usize = 10_000;
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let dn = site.add_known_account("alice", &front);

@@ -11,7 +11,7 @@ const STRICTEST: &str = "extraGuesses: 0";
 
 #[test]
 fn twenty_devices_with_an_old_token_each_stop_nobody() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let dn = site.add_known_account("alice", &front);
@@ -35,7 +35,7 @@ fn one_time_codes_with_some_typing_errors_stop_nobody() {
         "dn: {parameters}\nobjectClass: organizationalUnit\nobjectClass: oathHOTPParams\nou: codes\n\
          oathOTPLength: 6\noathHOTPLookAhead: 0\noathHMACAlgorithm: 1.2.840.113549.2.7\n"
     );
-    let Some(site) = Site::start(&Settings { entries, checks_codes: true, ..Settings::default() }) else { return };
+    let site = Site::start(&Settings { entries, checks_codes: true, ..Settings::default() });
     let dn = site.add_account("alice");
     let token: [(Change, &str, &[&[u8]]); 5] = [
         (Change::Add, "objectClass", &[b"oathHOTPUser", b"oathHOTPToken"]),
@@ -57,7 +57,7 @@ fn one_time_codes_with_some_typing_errors_stop_nobody() {
 
 #[test]
 fn four_guesses_between_each_two_logins_stop_nobody_even_if_the_logins_bypass_the_proxy() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     for (setting, fields, guesses) in [("default", "", 64), ("strictest", STRICTEST, 16)] {
         let proxy = start(&site.soft_lockout(fields));
         let front = proxy.endpoint();

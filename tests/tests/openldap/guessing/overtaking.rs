@@ -32,7 +32,7 @@ pub(super) fn guesses_and_the_right_password(guesses: usize) -> Vec<String> {
 
 #[test]
 fn the_last_of_600_binds_at_once_does_not_log_in() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     // The connections are spread evenly, so the worker that gets the right password has some 300 guesses before it.
     let proxy = start(&site.soft_lockout("").argument("--workers=2"));
     let dn = site.add_known_account("alice", &proxy.endpoint());
@@ -64,7 +64,7 @@ impl Script for HeldGuesses {
 
 #[test]
 fn a_listener_in_shadow_mode_neither_waits_nor_stops() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let held = Arc::new(HeldGuesses::default());
     let directory = Front::before(site.slapd.endpoint(), held.clone());
     let address = ports::free_address();

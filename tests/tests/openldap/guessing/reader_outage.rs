@@ -27,8 +27,8 @@ struct Outage {
 }
 
 impl Outage {
-    fn prepare(lockout_policy: Option<&str>) -> Option<Self> {
-        let site = Site::start(&Settings { shows_lockout: true, ..Settings::default() })?;
+    fn prepare(lockout_policy: Option<&str>) -> Self {
+        let site = Site::start(&Settings { shows_lockout: true, ..Settings::default() });
         let [reader, alice] = ["reader", "alice"].map(|user| site.add_account(user));
         let files = Scratch::new("outage");
         let password = files.write("password", RIGHT);
@@ -45,7 +45,7 @@ impl Outage {
         if let Some(policy) = lockout_policy {
             configuration = configuration.section("lockoutPolicy", policy);
         }
-        Some(Self { proxy: start(&configuration), site, alice, _files: files })
+        Self { proxy: start(&configuration), site, alice, _files: files }
     }
 
     /// The restart ends the connections on which the reader account has logged in before.
@@ -79,7 +79,7 @@ impl Outage {
 
 #[test]
 fn a_reset_through_the_proxy_lets_her_in() {
-    let Some(mut outage) = Outage::prepare(Some(WRITTEN_POLICY)) else { return };
+    let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     assert_eq!(outage.login(RIGHT), 0);
     outage.begin();
     assert_eq!(["forgotten", "forgotten too"].map(|password| outage.login(password)), [49, 49]);
@@ -90,7 +90,7 @@ fn a_reset_through_the_proxy_lets_her_in() {
 
 #[test]
 fn explain_advises_the_flush_that_lets_her_in_after_a_reset_elsewhere() {
-    let Some(mut outage) = Outage::prepare(Some(WRITTEN_POLICY)) else { return };
+    let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     assert_eq!(outage.login(RIGHT), 0);
     outage.begin();
     assert_eq!(["forgotten", "forgotten too"].map(|password| outage.login(password)), [49, 49]);
@@ -108,7 +108,7 @@ fn explain_advises_the_flush_that_lets_her_in_after_a_reset_elsewhere() {
 
 #[test]
 fn a_reset_ends_no_stop_and_explain_tells_of_it() {
-    let Some(mut outage) = Outage::prepare(Some(WRITTEN_POLICY)) else { return };
+    let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     assert_eq!(outage.login(RIGHT), 0);
     guess(&outage.proxy.endpoint(), &outage.alice, 0..30);
     outage.begin();
@@ -120,7 +120,7 @@ fn a_reset_ends_no_stop_and_explain_tells_of_it() {
 
 #[test]
 fn repeated_unlocks_and_an_old_phone_do_not_lock_her() {
-    let Some(mut outage) = Outage::prepare(Some(WRITTEN_POLICY)) else { return };
+    let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     assert_eq!(outage.login(RIGHT), 0);
     outage.begin();
     for _ in 0..10 {
@@ -133,7 +133,7 @@ fn repeated_unlocks_and_an_old_phone_do_not_lock_her() {
 
 #[test]
 fn the_last_of_300_binds_meets_the_lock_while_the_outage_lasts() {
-    let Some(mut outage) = Outage::prepare(Some(WRITTEN_POLICY)) else { return };
+    let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     outage.begin();
     assert_eq!(outage.login(RIGHT), 0);
     sleep(PAUSE);
@@ -156,7 +156,7 @@ mod slow {
 
     #[test]
     fn a_first_login_during_the_outage_leaves_her_protected() {
-        let Some(mut outage) = Outage::prepare(Some(WRITTEN_POLICY)) else { return };
+        let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
         outage.begin();
         assert_eq!(outage.login(RIGHT), 0);
         outage.end();
@@ -165,7 +165,7 @@ mod slow {
 
     #[test]
     fn a_read_that_fails_before_the_policies_are_known_leaves_her_protected() {
-        let Some(mut outage) = Outage::prepare(None) else { return };
+        let mut outage = Outage::prepare(None);
         assert_eq!([RIGHT, "typing error"].map(|password| outage.login(password)), [0, 49]);
         outage.begin();
         assert_eq!(outage.login(RIGHT), 0);

@@ -40,7 +40,7 @@ fn without_soft_lockout(site: &Site) -> Configuration {
 
 #[test]
 fn sprayed_guesses_lock_an_account_that_has_logged_in_as_they_do_directly() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = without_soft_lockout(&site).section("spraying", REFUSE).start();
     let dn = sprayed_passwords_do_not_log_in(&site, &proxy.endpoint());
     assert!(site.slapd.locked(&dn));
@@ -48,7 +48,7 @@ fn sprayed_guesses_lock_an_account_that_has_logged_in_as_they_do_directly() {
 
 #[test]
 fn sprayed_guesses_count_towards_the_limit_of_the_soft_lockout() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout("").section("spraying", REFUSE));
     let dn = sprayed_passwords_do_not_log_in(&site, &proxy.endpoint());
     assert_eq!((site.slapd.failures(&dn), site.slapd.locked(&dn)), (2, false));
@@ -59,7 +59,7 @@ fn sprayed_guesses_count_towards_the_limit_of_the_soft_lockout() {
 /// the guesser from finding it.
 #[test]
 fn at_a_locked_account_a_sprayed_right_password_gets_the_same_answer_as_a_wrong_one() {
-    let Some(site) = Site::start(&Settings { shows_lockout: true, ..Settings::default() }) else { return };
+    let site = Site::start(&Settings { shows_lockout: true, ..Settings::default() });
     let proxies = [
         ("cache", without_soft_lockout(&site).section("spraying", REFUSE).start()),
         ("directory", start(&without_soft_lockout(&site).section("spraying", REFUSE).section("directory", ""))),
@@ -80,7 +80,7 @@ fn at_a_locked_account_a_sprayed_right_password_gets_the_same_answer_as_a_wrong_
 fn guesses_at_an_unresolved_name_that_has_logged_in_reach_the_directory_in_the_end() {
     let hidden = format!("to dn.base={} by anonymous auth by * none", Slapd::dn("hidden"));
     let settings = Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() };
-    let Some(site) = Site::start(&settings) else { return };
+    let site = Site::start(&settings);
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let dn = site.add_known_account("hidden", &front);

@@ -20,7 +20,7 @@ fn stop(mut proxy: Proxy) {
 
 #[test]
 fn a_restart_with_a_state_file_gives_no_new_guesses() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let files = Scratch::new("state");
     let configuration = with_state_file(&site, &files);
     let proxy = start(&configuration);
@@ -40,7 +40,7 @@ fn a_restart_with_a_state_file_gives_no_new_guesses() {
 
 #[test]
 fn a_rotation_of_the_hashing_key_gives_no_new_guesses() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let files = Scratch::new("keys");
     let [old, new] = ["old", "new"].map(|name| files.write(name, new_hash_key()).display().to_string());
     let with_keys = |keys: String| site.soft_lockout("").section("cache", &keys);
@@ -77,9 +77,10 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
     fn the_stop_of_an_application_outlives_a_rollback_to_the_last_release_without_applications() {
-        let Some(release) = releases::since("8871b47").into_iter().next() else { return };
-        let Some(site) = Site::start(&Settings::default()) else { return };
+        let release = releases::since("8871b47")[0];
+        let site = Site::start(&Settings::default());
         let files = Scratch::new("state");
         let unnamed = with_state_file(&site, &files);
         let named = unnamed.clone().section("applications", WEBMAIL);
@@ -112,9 +113,10 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
     fn a_state_file_with_a_prevented_lock_opens_in_the_last_release_without_the_limit() {
-        let Some(release) = releases::since("64a285f").into_iter().next() else { return };
-        let Some(site) = Site::start(&Settings::default()) else { return };
+        let release = releases::since("64a285f")[0];
+        let site = Site::start(&Settings::default());
         let files = Scratch::new("state");
         let configuration = with_state_file(&site, &files);
         let proxy = start(&configuration);

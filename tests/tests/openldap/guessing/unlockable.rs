@@ -18,8 +18,8 @@ const HELD_BACK: usize = 24;
 const UNPROTECTED: f64 = 74.0;
 
 /// Starts a site with a policy that never locks, and returns the DN of that policy too.
-pub(super) fn site_with_exemption(settings: &Settings) -> Option<(Site, String)> {
-    let site = Site::start(settings)?;
+pub(super) fn site_with_exemption(settings: &Settings) -> (Site, String) {
+    let site = Site::start(settings);
     let policy = format!("cn=exempt,ou=policies,{SUFFIX}");
     let never_locks = [
         ("objectClass", "device"),
@@ -28,7 +28,7 @@ pub(super) fn site_with_exemption(settings: &Settings) -> Option<(Site, String)>
         ("pwdLockout", "FALSE"),
     ];
     front::add(&mut site.slapd.admin(), &policy, &never_locks);
-    Some((site, policy))
+    (site, policy)
 }
 
 pub(super) fn exempt(site: &Site, dn: &str, policy: &str) {
@@ -53,7 +53,7 @@ fn guesses_do_not_stop(site: &Site, front: &Endpoint, name: &str, password: &str
 
 #[test]
 fn guesses_never_stop_the_root_dn() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     assert_eq!(guesses_do_not_stop(&site, &proxy.endpoint(), ADMIN, ADMIN_PASSWORD), HELD_BACK);
     let unprotected = proxy.metric("bindproxy_unprotected_attempts_total", &[("reason", "unresolved_name")]);
@@ -62,7 +62,7 @@ fn guesses_never_stop_the_root_dn() {
 
 #[test]
 fn guesses_never_stop_an_exempt_account() {
-    let Some((site, policy)) = site_with_exemption(&Settings::default()) else { return };
+    let (site, policy) = site_with_exemption(&Settings::default());
     let written = site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY);
     let cases = [("plain", site.soft_lockout(""), 0, 0.0), ("written", written, HELD_BACK, UNPROTECTED)];
     for (user, configuration, held_back, unprotected) in cases {
@@ -78,7 +78,7 @@ fn guesses_never_stop_an_exempt_account() {
 /// Its password may be checked by a backend that locks, as with `{SASL}`, and the written policy is that backend's.
 #[test]
 fn an_exempt_account_has_the_budget_of_a_written_policy() {
-    let Some((site, policy)) = site_with_exemption(&Settings::default()) else { return };
+    let (site, policy) = site_with_exemption(&Settings::default());
     let dn = site.add_account("service");
     exempt(&site, &dn, &policy);
     let proxy = start(&site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY));
@@ -89,7 +89,7 @@ fn an_exempt_account_has_the_budget_of_a_written_policy() {
 
 #[test]
 fn exempting_an_account_ends_its_stop() {
-    let Some((site, policy)) = site_with_exemption(&Settings::default()) else { return };
+    let (site, policy) = site_with_exemption(&Settings::default());
     let written = site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY);
     let proxies = [start(&site.soft_lockout("")), start(&written)];
     let accounts = [("plain", &proxies[0]), ("written", &proxies[1])].map(|(user, proxy)| {
@@ -108,7 +108,7 @@ fn exempting_an_account_ends_its_stop() {
 /// That is no exemption of one account, so the written policy is believed.
 #[test]
 fn a_default_policy_that_never_locks_leaves_the_limit_of_a_written_one() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     site.set_policy(&[("pwdLockout", "FALSE")]);
     let proxy = start(&site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY));
     let dn = site.add_known_account("alice", &proxy.endpoint());

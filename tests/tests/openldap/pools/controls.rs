@@ -21,7 +21,7 @@ const UNKNOWN: &str = "1.3.6.1.4.1.32473.1";
 fn each_connection(requests: impl Fn(&Slapd, &mut Connection) -> Vec<Answer> + Sync, expected: &[(End, usize)]) {
     // slapd keeps half as many views as it has threads.
     let settings = Settings { global: "threads 64\nauthz-policy to", ..fixture::settings() };
-    let Some(answers) = as_directly(&settings, "", |slapd, front| {
+    let answers = as_directly(&settings, "", |slapd, front| {
         let dn = slapd.add_user_with("application", "right", &[("authzTo", &represented())]);
         let mut pool = pool::logged_in(front, &dn, "right", 10);
         let mut answers = Vec::new();
@@ -32,9 +32,7 @@ fn each_connection(requests: impl Fn(&Slapd, &mut Connection) -> Vec<Answer> + S
             }
         }
         answers
-    }) else {
-        return;
-    };
+    });
     let got: Vec<(End, usize)> = answers.iter().map(|answer| (answer.end, answer.entries)).collect();
     assert_eq!(got, [expected, &[(SUCCESS, 0)]].concat().repeat(20));
 }

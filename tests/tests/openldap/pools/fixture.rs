@@ -21,15 +21,15 @@ pub fn proxy(directory: &Endpoint, policy: &str) -> Proxy {
 }
 
 /// Runs `client` against a new slapd, and against another one behind a proxy with this `upstreamPolicy`. Asserts that
-/// it got the same, and returns that. Returns `None` if slapd is not installed and that is allowed.
+/// it got the same, and returns that.
 pub fn as_directly<T: Debug + PartialEq + Send>(
     settings: &Settings,
     policy: &str,
     client: impl Fn(&mut Slapd, &Endpoint) -> Vec<T> + Sync,
-) -> Option<Vec<T>> {
-    let (mut alone, mut behind) = (Slapd::start(settings)?, Slapd::start(settings)?);
+) -> Vec<T> {
+    let (mut alone, mut behind) = (Slapd::start(settings), Slapd::start(settings));
     let (direct, proxy) = (alone.endpoint(), proxy(&behind.endpoint(), policy));
-    Some(pool::assert_same(|| client(&mut alone, &direct), || client(&mut behind, &proxy.endpoint())))
+    pool::assert_same(|| client(&mut alone, &direct), || client(&mut behind, &proxy.endpoint()))
 }
 
 /// Adds an account, and returns a pool of it.

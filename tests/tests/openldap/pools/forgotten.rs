@@ -16,7 +16,7 @@ mod slow {
 
     /// Runs `work` with the same four clients before and after each of two idle periods.
     fn works_after_idle_periods(uid: &str, work: fn(&Endpoint, &mut Connection, &str) -> End) {
-        let Some(slapd) = Slapd::shared() else { return };
+        let slapd = Slapd::shared();
         let dn = slapd.add_user(uid, "right");
         let behind = |forgotten| {
             let balancer = Forwarder::start(slapd.endpoint().socket_address());

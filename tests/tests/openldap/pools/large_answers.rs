@@ -14,10 +14,10 @@ use super::fixture::{self, SAME_CREDENTIALS, list};
 const POOL: usize = 12;
 const PHOTOS: usize = 1_000;
 
-fn with_photos() -> Option<&'static Slapd> {
-    static SHARED: OnceLock<Option<Slapd>> = OnceLock::new();
+fn with_photos() -> &'static Slapd {
+    static SHARED: OnceLock<Slapd> = OnceLock::new();
     let start = || Slapd::start(&Settings { entries: slapd::listed_people(PHOTOS, 20_000), ..Settings::default() });
-    SHARED.get_or_init(start).as_ref()
+    SHARED.get_or_init(start)
 }
 
 #[derive(Clone, Copy)]
@@ -54,7 +54,7 @@ fn read(pool: &mut [Connection], place: usize, reader: Reader, count: usize) -> 
 
 /// A session shares only connections that are not older than it, so the first and the last one of a pool differ.
 fn photos_are_read_whole(policy: &str, open: fn(&Endpoint) -> Vec<Connection>) {
-    let Some(slapd) = with_photos() else { return };
+    let slapd = with_photos();
     let readers = [(0, Reader::Slow), (POOL - 1, Reader::Fast), (POOL - 2, Reader::Slow), (1, Reader::Fast)];
     let proxy = fixture::proxy(&slapd.endpoint(), policy);
     let client = |front: Endpoint| {
@@ -87,7 +87,7 @@ mod slow {
     #[test]
     fn a_slow_reader_gets_all_of_fifty_thousand_small_entries() {
         let settings = Settings { entries: slapd::listed_people(SMALL_ENTRIES, 200), ..Settings::default() };
-        let Some(slapd) = Slapd::start(&settings) else { return };
+        let slapd = Slapd::start(&settings);
         let client = |front: Endpoint| read(&mut logged_in(&front), 0, Reader::Slow, SMALL_ENTRIES);
         for policy in ["", SAME_CREDENTIALS] {
             let proxy = fixture::proxy(&slapd.endpoint(), policy);

@@ -13,7 +13,6 @@ fn is_written_and_read_again(write: &[u8], dn: &str, attribute: &str) {
         let mut connection = crowd::log_in(front, ADMIN, ADMIN_PASSWORD);
         vec![pool::ask(&mut connection, write, &[]), pool::ask(&mut connection, &crowd::read(dn, attribute), &[])]
     });
-    let Some(answers) = answers else { return };
     assert_eq!((answers[0].end, answers[1].end, answers[1].entries), (SUCCESS, SUCCESS, 1));
 }
 
@@ -62,7 +61,7 @@ mod slow {
     fn send_at_once(clients: u64, policy: &str) {
         // The bound that the manual states.
         let bound = clients * (96 << 10) + 3 * (32 << 20);
-        let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+        let slapd = Slapd::start(&Settings::default());
         let dn = slapd.add_user("application", "right");
         let message = request::message(2, &photo(&format!("cn=missing,ou=scratch,{SUFFIX}"), JUST_UNDER_16_MIB));
         let send = |mut connection: Connection| {

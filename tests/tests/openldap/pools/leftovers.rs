@@ -21,7 +21,7 @@ fn fourteen_clients(policy: &str, logs_in: bool, search: fn(&mut Connection) -> 
         };
         (0..14).map(client).collect()
     });
-    answers.inspect(|answers| assert_all_have(answers, 5));
+    assert_all_have(&answers, 5);
 }
 
 fn view(connection: &mut Connection) -> Answer {

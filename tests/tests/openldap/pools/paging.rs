@@ -10,7 +10,7 @@ fn each_connection_reads_a_page_before_any_reads_the_next() {
         let mut pool = pool_of(slapd, front, "application", 10);
         [pages_in_turn(&mut pool, 4, 1), pages_in_turn(&mut pool, 4, 3)].concat()
     });
-    pages.inspect(|pages| assert_all_have(pages, 4));
+    assert_all_have(&pages, 4);
 }
 
 #[test]
@@ -19,7 +19,7 @@ fn each_anonymous_connection_reads_a_page_before_any_reads_the_next() {
         let mut pool = pool::anonymous(front, 10);
         [pages_in_turn(&mut pool, 4, 1), pages_in_turn(&mut pool, 4, 3)].concat()
     });
-    pages.inspect(|pages| assert_all_have(pages, 4));
+    assert_all_have(&pages, 4);
 }
 
 mod slow {
@@ -47,6 +47,6 @@ mod slow {
             thread::sleep(Duration::from_secs(32));
             [first, pages_in_turn(&mut others, 10, 1), next_pages()].concat()
         });
-        pages.inspect(|pages| assert_all_have(pages, 10));
+        assert_all_have(&pages, 10);
     }
 }

@@ -8,7 +8,7 @@ use bindproxy_tests::{crowd, request};
 
 /// `between` returns the binds between the two steps for the new account's DN, and `codes` are their results.
 fn finds_its_new_account(between: fn(&str) -> Vec<Vec<u8>>, codes: &[u32]) {
-    let [Some(alone), Some(first), Some(second)] = [(); 3].map(|()| Slapd::start(&Settings::default())) else { return };
+    let [alone, first, second] = [(); 3].map(|()| Slapd::start(&Settings::default()));
     let proxy = Configuration::default()
         .upstream("first", &first.endpoint(), "")
         .upstream("second", &second.endpoint(), "")

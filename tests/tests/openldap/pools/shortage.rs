@@ -48,7 +48,7 @@ fn wait_until_about_40_are_open(slapd: &Slapd) {
 
 #[test]
 fn the_largest_group_shares_and_only_as_far_as_needed() {
-    let Some(slapd) = Slapd::start(&fixture::settings()) else { return };
+    let slapd = Slapd::start(&fixture::settings());
     let proxy = fixture::proxy(&slapd.endpoint(), ABOVE_40);
     let mut small = pool_of(&slapd, &proxy.endpoint(), "small", 10);
     let before = connections_of(&slapd, "before", &mut small);
@@ -69,7 +69,7 @@ fn the_largest_group_shares_and_only_as_far_as_needed() {
 /// Those who have paged are spread among the others, so no order of age spares them.
 #[test]
 fn a_session_that_has_paged_is_the_last_to_share() {
-    let Some(slapd) = Slapd::start(&fixture::settings()) else { return };
+    let slapd = Slapd::start(&fixture::settings());
     let proxy = fixture::proxy(&slapd.endpoint(), ABOVE_40);
     let front = proxy.endpoint();
     let (mut paged, mut plain) = (Vec::new(), Vec::new());
@@ -97,7 +97,7 @@ mod slow {
 
     #[test]
     fn five_thousand_clients_of_one_account_do_not_disturb_two_pools() {
-        let Some(slapd) = Slapd::start(&fixture::settings()) else { return };
+        let slapd = Slapd::start(&fixture::settings());
         let proxy = fixture::proxy(&slapd.endpoint(), "");
         let front = proxy.endpoint();
         let mut earlier = pool_of(&slapd, &front, "earlier", 10);

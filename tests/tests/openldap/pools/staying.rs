@@ -35,7 +35,7 @@ fn a_restart_is_told_to_all(sharing: &str) {
         assert_eq!(login(front, &Slapd::dn("application"), "right"), 0);
         ended
     });
-    ended.inspect(|ended| assert_eq!(*ended, [true; 40]));
+    assert_eq!(ended, [true; 40]);
 }
 
 #[test]
@@ -58,5 +58,5 @@ fn a_pool_stays_logged_in_and_idle_for_15_minutes() {
         thread::sleep(Duration::from_secs(15 * 60 + 10));
         connections.iter_mut().map(pool::who_am_i).collect()
     });
-    answers.inspect(|answers| assert_all_have(answers, 0));
+    assert_all_have(&answers, 0);
 }

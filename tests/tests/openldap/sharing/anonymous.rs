@@ -26,7 +26,7 @@ fn connections(slapd: &Slapd) -> usize {
 /// All clients use the same message IDs.
 #[test]
 fn every_client_gets_its_own_answers() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let users: Vec<String> = (0..300).map(|user| format!("shared-{user}")).collect();
     let mut admin = slapd.admin();
     for uid in &users {
@@ -54,7 +54,7 @@ fn every_client_gets_its_own_answers() {
 /// Cookies of paged searches belong to a connection (RFC 2696).
 #[test]
 fn paged_searches_are_complete() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let users: Vec<String> = (0..30).map(|user| format!("page-{user}")).collect();
     users.iter().for_each(|uid| drop(slapd.add_user(uid, "right")));
     let proxy = sharing(slapd, "connections: 1");
@@ -91,7 +91,7 @@ fn paged_searches_are_complete() {
 
 #[test]
 fn anonymous_clients_survive_a_restart_of_the_directory() {
-    let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
+    let mut slapd = Slapd::start(&Settings::default());
     slapd.add_user("survivor", "right");
     let policy = "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1}, sharing: {mode: Anonymous}";
     let proxy =
@@ -113,7 +113,7 @@ fn anonymous_clients_survive_a_restart_of_the_directory() {
 /// RFC 2696: the next page must be asked for on the connection of the first.
 #[test]
 fn a_paged_search_keeps_its_connection_for_a_moment() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let dn = slapd.add_user("behind-pages", "right");
     let policy = "maxConnections: 1, connectTimeoutSeconds: 60";
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy).start();
@@ -140,7 +140,7 @@ fn first_to_share(proxy: &Proxy) -> Connection {
 /// slapd closes a connection after a request that it cannot decode, and with more than 100 waiting requests.
 #[test]
 fn a_hostile_client_cannot_end_the_connection_of_others() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let proxy = sharing(&slapd, "connections: 1, maxInFlight: 90");
     let mut other = first_to_share(&proxy);
     let mut connection_of_other = || {
@@ -177,7 +177,7 @@ fn a_hostile_client_cannot_end_the_connection_of_others() {
 /// The rest of an answer may be on its way when the client abandons the search.
 #[test]
 fn an_abandoned_search_does_not_disturb_the_next() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     for number in 0..8 {
         let long = slapd.add_user(&format!("abandoned-{number}"), "right");
         slapd.modify(

@@ -15,7 +15,7 @@ fn patient_proxy(slapd: &Slapd) -> Proxy {
 /// Clients that come faster than they would share by themselves.
 #[test]
 fn a_shortage_of_connections_makes_clients_share_at_once() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let [dn, other] = ["hurried", "unhurried"].map(|uid| slapd.add_user(uid, "right"));
     for mode in ["WhenNeeded", "SameCredentials"] {
         let sharing = format!("mode: {mode}, connections: 2, afterMilliseconds: 3600000");
@@ -37,7 +37,7 @@ fn every_client_gets_its_own_answers_with_its_own_rights() {
     let access = ["to attrs=mobile by self read by * none", "to * by * read"].map(str::to_owned).into();
     let entry = |number| format!("dn: {}\nobjectClass: account\nuid: {number}\n\n", Slapd::dn(&format!("{number}")));
     let entries = (0..300).map(entry).collect();
-    let Some(slapd) = Slapd::start(&Settings { access, entries, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { access, entries, ..Settings::default() });
     let accounts = ["owner", "other", "service"].map(|uid| slapd.add_user_with(uid, "right", &[("mobile", "123")]));
     let proxy = patient_proxy(&slapd);
     let mut clients: Vec<Connection> = accounts.iter().flat_map(|dn| crowd::sharing(&proxy, dn, "right", 75)).collect();
@@ -59,7 +59,7 @@ fn every_client_gets_its_own_answers_with_its_own_rights() {
 
 #[test]
 fn a_user_who_must_change_the_password_shares_nothing() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let dn = slapd.add_user("shared-reset", "right");
     let proxy = eager_proxy(&slapd.endpoint(), 1);
     let mut earlier = crowd::sharing(&proxy, &dn, "right", 3);
@@ -74,7 +74,7 @@ fn a_user_who_must_change_the_password_shares_nothing() {
 
 #[test]
 fn a_wrong_password_ends_the_login_of_its_client_only() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let dn = slapd.add_user("shared-wrong", "right");
     let proxy = eager_proxy(&slapd.endpoint(), 1);
     let mut clients = crowd::sharing(&proxy, &dn, "right", 10);
@@ -89,7 +89,7 @@ fn a_wrong_password_ends_the_login_of_its_client_only() {
 
 #[test]
 fn open_sessions_go_on_when_sharing_is_turned_off() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let dn = slapd.add_user("shared-off", "right");
     let proxy = eager_proxy(&slapd.endpoint(), 1);
     let mut clients = crowd::sharing(&proxy, &dn, "right", 3);
@@ -105,7 +105,7 @@ mod slow {
 
     #[test]
     fn five_thousand_clients_of_one_account_share_a_few_connections() {
-        let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+        let slapd = Slapd::start(&Settings::default());
         let dn = slapd.add_user("mail", "right");
         let proxy = patient_proxy(&slapd);
         let mut clients = Vec::new();

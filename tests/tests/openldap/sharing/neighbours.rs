@@ -13,7 +13,7 @@ use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 #[test]
 fn a_persistent_search_runs_beside_100_clients() {
-    let Some(slapd) = Slapd::start(&Settings { provides_sync: true, ..Settings::default() }) else { return };
+    let slapd = Slapd::start(&Settings { provides_sync: true, ..Settings::default() });
     let dn = slapd.add_user("mail", "right");
     let proxy = eager_proxy(&slapd.endpoint(), 2);
     let mut clients = crowd::sharing(&proxy, &dn, "right", 100);
@@ -29,7 +29,7 @@ fn a_persistent_search_runs_beside_100_clients() {
 
 #[test]
 fn the_last_connection_of_a_group_is_not_given_away() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let dn = slapd.add_user("shared-controls", "right");
     let proxy = eager_proxy(&slapd.endpoint(), 2);
     let mut clients = crowd::sharing(&proxy, &dn, "right", 4);
@@ -49,14 +49,14 @@ mod slow {
     use super::*;
 
     /// Returns a directory whose people are 50 MB, an account, and the search for all of them.
-    fn fifty_megabytes() -> Option<(Slapd, String, Vec<u8>)> {
+    fn fifty_megabytes() -> (Slapd, String, Vec<u8>) {
         let text = "x".repeat(20_000);
         let entry =
             |number| format!("dn: uid={number},{PEOPLE}\nobjectClass: account\nuid: {number}\ndescription: {text}\n\n");
-        let slapd = Slapd::start(&Settings { entries: (0..2_500).map(entry).collect(), ..Settings::default() })?;
+        let slapd = Slapd::start(&Settings { entries: (0..2_500).map(entry).collect(), ..Settings::default() });
         let dn = slapd.add_user("mail", "right");
         let everything = request::search(PEOPLE, request::Scope::One, &request::present("description"), &[], 0);
-        Some((slapd, dn, request::message(9, &everything)))
+        (slapd, dn, request::message(9, &everything))
     }
 
     fn entries_before_result(client: &mut Connection) -> usize {
@@ -65,7 +65,7 @@ mod slow {
 
     #[test]
     fn a_client_that_does_not_read_is_cut_off_only_if_others_need_its_connection() {
-        let Some((slapd, dn, everything)) = fifty_megabytes() else { return };
+        let (slapd, dn, everything) = fifty_megabytes();
         let cut_off = |proxy: &Proxy| proxy.metric("bindproxy_shared_backlog_closed_total", &[]);
         for connections in [1, 2] {
             let proxy = eager_proxy(&slapd.endpoint(), connections);
@@ -103,7 +103,7 @@ mod slow {
 
     #[test]
     fn anonymous_listings_do_not_wait_for_each_other() {
-        let Some((slapd, dn, everything)) = fifty_megabytes() else { return };
+        let (slapd, dn, everything) = fifty_megabytes();
         let proxy = Configuration::in_front_of(&slapd.endpoint()).argument("--workers=1").start();
         let mut clients: Vec<Connection> = (0..10).map(|_| proxy.endpoint().connect()).collect();
         clients.iter_mut().for_each(|client| assert_eq!(crowd::search(client, &dn), 0));
@@ -115,7 +115,7 @@ mod slow {
 
     #[test]
     fn a_forgotten_paged_search_loses_its_place_after_thirty_seconds() {
-        let Some(slapd) = Slapd::shared() else { return };
+        let slapd = Slapd::shared();
         let dn = slapd.add_user("forgets-pages", "right");
         let proxy = eager_proxy(&slapd.endpoint(), 1);
         let mut clients = crowd::sharing(&proxy, &dn, "right", 2);

@@ -24,7 +24,7 @@ fn assert_disconnected(client: &mut Connection) {
 
 #[test]
 fn a_lost_connection_costs_its_own_operations_and_a_restart_all_logins() {
-    let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
+    let mut slapd = Slapd::start(&Settings::default());
     let dn = slapd.add_user("mail", "right");
     let network = Forwarder::start(slapd.endpoint().socket_address());
     let policy = "requestTimeoutSeconds: 60, sharing: {mode: SameCredentials, connections: 3, maxInFlight: 10}";
@@ -61,7 +61,7 @@ fn a_lost_connection_costs_its_own_operations_and_a_restart_all_logins() {
 
 #[test]
 fn a_login_with_an_old_password_does_not_live_on_with_the_new_one() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let slapd = Slapd::shared();
     let dn = slapd.add_user("shared-changed", "old");
     let network = Forwarder::start(slapd.endpoint().socket_address());
     let proxy = eager_proxy(&network.endpoint(), 1);
@@ -76,7 +76,7 @@ fn a_login_with_an_old_password_does_not_live_on_with_the_new_one() {
 
 #[test]
 fn sessions_leave_a_removed_server_unnoticed() {
-    let [Some(mut first), Some(second)] = [(); 2].map(|()| Slapd::start(&Settings::default())) else { return };
+    let [mut first, second] = [(); 2].map(|()| Slapd::start(&Settings::default()));
     let [dn, _] = [&first, &second].map(|slapd| slapd.add_user("mail", "right"));
     let proxy = eager_proxy(&first.endpoint(), 2);
     let mut clients = crowd::sharing(&proxy, &dn, "right", 10);
@@ -95,7 +95,7 @@ fn sessions_leave_a_removed_server_unnoticed() {
 
 #[test]
 fn an_idle_group_keeps_its_connection_in_use() {
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let slapd = Slapd::start(&Settings::default());
     let dn = slapd.add_user("mail", "right");
     let policy = "idleTimeoutSeconds: 1, sharing: {mode: SameCredentials, connections: 1, afterMilliseconds: 0}";
     let proxy =

@@ -7,7 +7,5 @@ use bindproxy_tests::slapd::{Settings, Slapd};
 fn differential() {
     // With slapd's own limit, the views of one side would take the room of the other's.
     let settings = Settings { sorts: true, most_views: Some(1000), ..Settings::default() };
-    if let Some(mut directory) = Slapd::start(&settings) {
-        compare(Server::Own(&mut directory));
-    }
+    compare(Server::Own(&mut Slapd::start(&settings)));
 }

@@ -26,7 +26,7 @@ impl Script for SlowClock {
 
 #[test]
 fn failures_count_for_their_whole_window_after_a_slow_survey() {
-    let Some(site) = Site::start(&Settings::default()) else { return };
+    let site = Site::start(&Settings::default());
     site.set_policy(&[("pwdFailureCountInterval", "3")]);
     let dn = site.add_account("alice");
     let front = Front::before(site.slapd.endpoint(), Arc::new(SlowClock));

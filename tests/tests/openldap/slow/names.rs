@@ -30,8 +30,8 @@ struct Etc {
 }
 
 impl Site {
-    fn start() -> Option<Self> {
-        let slapd = Slapd::start(&Settings::default())?;
+    fn start() -> Self {
+        let slapd = Slapd::start(&Settings::default());
         let directory = slapd.endpoint().socket_address();
         let nowhere = ports::free_loopback(&[directory.port()]).into();
         let server = |word, manner, address: Option<_>| {
@@ -51,7 +51,7 @@ impl Site {
             server("SILENT", Manner::Silent, None),
             ("CLOSED", ports::free_loopback(&[53]), None),
         ];
-        Some(Self { user: slapd.add_user("alice", "right"), slapd, servers })
+        Self { user: slapd.add_user("alice", "right"), slapd, servers }
     }
 
     fn filled(&self, text: &str) -> String {
@@ -94,7 +94,7 @@ impl Site {
 
 #[test]
 fn a_login_works_where_the_c_library_finds_the_directory() {
-    let Some(site) = Site::start() else { return };
+    let site = Site::start();
     let cases = [
         (FULL, "nameserver GOOD\nnameserver SERVFAIL\n", "", true),
         (FULL, "nameserver GOOD\nnameserver REFUSED\n", "", true),
@@ -123,7 +123,7 @@ fn a_login_works_where_the_c_library_finds_the_directory() {
 
 #[test]
 fn changed_files_need_no_restart() {
-    let Some(site) = Site::start() else { return };
+    let site = Site::start();
     for (resolv_conf, hosts) in [("nameserver GOOD\n", ""), ("nameserver PUBLIC\n", "DIRECTORY dc.corp.test\n")] {
         let etc = site.etc("nameserver PUBLIC\n", "");
         let proxy = site.proxy(&etc, FULL);
@@ -141,7 +141,7 @@ fn changed_files_need_no_restart() {
 
 #[test]
 fn the_last_addresses_stay_in_use_while_dns_fails_but_not_once_the_name_is_gone() {
-    let Some(site) = Site::start() else { return };
+    let site = Site::start();
     let etc = site.etc("nameserver GOOD\n", "");
     let (proxy, names) = (site.proxy(&etc, FULL), site.servers[0].2.as_ref().unwrap());
     // Each client keeps its connection, so the next one needs a new connection, and for that an address.

@@ -8,7 +8,7 @@ use super::site::{RIGHT, Site, json, wait_for_log};
 
 #[test]
 fn a_name_that_is_no_full_dn_has_no_account() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     assert_eq!(ask(&proxy, "cn=admin").1["finding"], ask(&proxy, "cn=admin,dc=example,dc=test").1["finding"]);
     for name in ["cn=admin", "uid=admin,ou=system", "CN=Administrator,CN=Users"] {
@@ -20,7 +20,7 @@ fn a_name_that_is_no_full_dn_has_no_account() {
 
 #[test]
 fn after_another_result_1_no_password_is_sent_blindly() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let dn = site.samba.add_user("broken-entry", RIGHT);
     let configuration = site.reading(site.hosts(&[(0, "")])).section("softLockout", "reserve: 2");
     let proxy = configuration.section("upstreamPolicy", "requestTimeoutSeconds: 5").start();
@@ -32,7 +32,7 @@ fn after_another_result_1_no_password_is_sent_blindly() {
 #[test]
 fn a_restricted_account_is_no_reason_for_a_warning_but_an_unknown_code_is() {
     const WARNING: &str = "an answer that no rule knows";
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxy = site.start(site.hosts(&[(0, "")]), "");
     let refuse = |data: &'static str| {
         let dn = site.samba.add_user(&format!("restricted-{data}"), RIGHT);
@@ -54,7 +54,7 @@ fn a_restricted_account_is_no_reason_for_a_warning_but_an_unknown_code_is() {
 
 #[test]
 fn a_controller_that_refuses_start_tls_with_52_needs_a_certificate() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxy = site.hosts(&[(0, "")]).start();
     let port = site.links[0].address().port();
     let tls = format!("tls: {{mode: StartTLS, caFile: {}}}", proxy.authority().ca_file.display());

@@ -33,7 +33,7 @@ fn start_unconfirmed(site: &Site) -> Proxy {
 
 #[test]
 fn a_trust_is_not_confirmed_and_an_old_password_there_costs_one_failure() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     site.domain.windows().has_trust = true;
     let proxy = start_unconfirmed(&site);
     (0..10).for_each(|_| assert_eq!(login(&proxy.endpoint(), "PARTNER\\alice", "old"), 49));
@@ -57,7 +57,7 @@ fn a_trust_is_not_confirmed_and_an_old_password_there_costs_one_failure() {
 
 #[test]
 fn a_trust_does_not_hide_a_read_only_controller() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     site.domain.windows().has_trust = true;
     site.domain.windows().is_read_only = true;
     let proxy = with_written_policy(&site, 5).start();
@@ -69,7 +69,7 @@ fn a_trust_does_not_hide_a_read_only_controller() {
 
 #[test]
 fn a_controller_that_takes_no_binds_is_not_confirmed() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     for state in [State::Refused, State::Reset] {
         site.links[1].set(state);
         let proxy = start_unconfirmed(&site);
@@ -81,7 +81,7 @@ fn a_controller_that_takes_no_binds_is_not_confirmed() {
 
 #[test]
 fn a_controller_that_takes_binds_and_cannot_be_read_is_at_risk() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     site.domain.windows().broken_base = Some(DOMAIN.to_owned());
     with_written_policy(&site, 5).start().wait_for_gauge(AT_RISK, &[], 1.0);
 }

@@ -33,7 +33,7 @@ fn explain_and_log_in(site: &Site, proxy: &Proxy, dn: &str) -> (bool, String) {
 
 #[test]
 fn the_old_counter_of_a_spare_holds_nothing_back() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxies =
         [site.start(site.by_guide(), ""), site.start(site.by_example("weight: 100"), "strategy: LeastConnections")];
     for (number, proxy) in proxies.iter().enumerate() {
@@ -50,7 +50,7 @@ fn the_old_counter_of_a_spare_holds_nothing_back() {
 
 #[test]
 fn the_counter_of_a_preferred_controller_decides_and_not_that_of_the_pdc_emulator() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxy = site.start(site.hosts(&[(0, "priority: 1"), (1, "")]), "");
     assert!(explain_and_log_in(&site, &proxy, &add_account_with_old_counter(&site, "preferred", 1)).0);
     let (is_held_back, sentence) = explain_and_log_in(&site, &proxy, &site.add_failed_account("unseen", 2, 4));
@@ -62,7 +62,7 @@ fn the_counter_of_a_preferred_controller_decides_and_not_that_of_the_pdc_emulato
 
 #[test]
 fn without_the_pdc_emulator_explain_follows_each_account_to_its_spare_and_says_what_it_does_not_see() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     let accounts =
         (0..6).map(|number| add_account_with_old_counter(&site, &format!("failover-{number}"), 1 + number % 2));
@@ -80,7 +80,7 @@ fn without_the_pdc_emulator_explain_follows_each_account_to_its_spare_and_says_w
 
 #[test]
 fn a_former_password_signs_in_to_the_status_page_until_the_account_is_disabled() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let (dn, address) = (site.samba.add_user("leaver", "former"), ports::free_address());
     let page = format!("address: '{address}', login: {{viewers: '(sAMAccountName=leaver)'}}");
     let proxy = site.start(site.by_guide().section("statusPage", &page), "");

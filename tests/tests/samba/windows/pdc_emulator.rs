@@ -47,7 +47,7 @@ fn assert_logins_go_on_without(site: &Site, proxy: &Proxy, pdc_emulator: usize, 
 
 #[test]
 fn another_controller_alone_lets_guesses_lock_accounts_and_is_warned_of() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxy = site.start(site.hosts(&[(1, "")]), "");
     assert_eq!(locked_by_story(&site, &proxy, "alone"), 8);
     let (status, told) = site.check(&proxy);
@@ -61,7 +61,7 @@ fn another_controller_alone_lets_guesses_lock_accounts_and_is_warned_of() {
 
 #[test]
 fn the_guide_locks_nobody() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     assert_eq!(locked_by_story(&site, &proxy, "guide"), 0);
     assert_no_warning(&site, &proxy);
@@ -70,7 +70,7 @@ fn the_guide_locks_nobody() {
 
 #[test]
 fn the_example_locks_nobody_and_follows_the_role() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxy = site.start(site.by_example(""), "");
     assert_eq!(locked_by_story(&site, &proxy, "example"), 0);
     assert_no_warning(&site, &proxy);
@@ -91,7 +91,7 @@ fn the_example_locks_nobody_and_follows_the_role() {
 
 #[test]
 fn least_connections_locks_nobody() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxy = site.start(site.by_example("weight: 100"), LEAST_CONNECTIONS);
     assert_eq!(locked_by_story(&site, &proxy, "least"), 0);
     assert_no_warning(&site, &proxy);
@@ -100,7 +100,7 @@ fn least_connections_locks_nobody() {
 
 #[test]
 fn with_least_connections_good_passwords_go_by_weight_and_all_others_by_priority() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxy = site.start(site.hosts(&[(0, ""), (1, "priority: 1, weight: 100")]), LEAST_CONNECTIONS);
     let dn = site.samba.add_user("weighted", RIGHT);
     assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
@@ -113,7 +113,7 @@ fn with_least_connections_good_passwords_go_by_weight_and_all_others_by_priority
 
 #[test]
 fn each_other_controller_with_the_best_priority_is_warned_of() {
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     for (upstreams, policy, expected) in [
         (&[(0, ""), (1, ""), (2, "")][..], LEAST_CONNECTIONS, &["dc2", "dc3"][..]),
@@ -129,7 +129,7 @@ fn each_other_controller_with_the_best_priority_is_warned_of() {
 #[test]
 fn there_is_no_warning_without_the_soft_lockout_without_the_role_or_at_samba() {
     let equal = |site: &Site| -> Configuration { site.hosts(&[(0, ""), (1, "")]) };
-    let Some(site) = Site::of_windows() else { return };
+    let site = Site::of_windows();
     let proxy = site.reading(equal(&site)).section("upstreamPolicy", PATIENT).start();
     proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
     assert_no_warning(&site, &proxy);
@@ -137,6 +137,6 @@ fn there_is_no_warning_without_the_soft_lockout_without_the_role_or_at_samba() {
     site.domain.windows().hides_role = true;
     assert_no_warning(&site, &site.start(equal(&site), ""));
 
-    let Some(site) = Site::with(Domain::around) else { return };
+    let site = Site::with(Domain::around);
     assert_no_warning(&site, &site.start(equal(&site), ""));
 }

@@ -31,21 +31,23 @@ pub(super) struct Site {
 }
 
 /// Five failures lock an account, and its former password works for an hour.
-fn samba() -> Option<&'static Samba> {
-    static SHARED: OnceLock<Option<Samba>> = OnceLock::new();
+fn samba() -> &'static Samba {
+    static SHARED: OnceLock<Samba> = OnceLock::new();
     let start = || {
-        Samba::start_quiet(60).inspect(|samba| front::replace(&mut samba.admin(), DOMAIN, &[("lockoutThreshold", "5")]))
+        let samba = Samba::start_quiet(60);
+        front::replace(&mut samba.admin(), DOMAIN, &[("lockoutThreshold", "5")]);
+        samba
     };
-    SHARED.get_or_init(start).as_ref()
+    SHARED.get_or_init(start)
 }
 
 impl Site {
-    pub(super) fn of_windows() -> Option<Self> {
+    pub(super) fn of_windows() -> Self {
         Self::with(Domain::of_windows)
     }
 
-    pub(super) fn with(domain: fn(&Samba) -> Domain) -> Option<Self> {
-        let samba = samba()?;
+    pub(super) fn with(domain: fn(&Samba) -> Domain) -> Self {
+        let samba = samba();
         let domain = domain(samba);
         let (address, scratch) = (ports::free_loopback(&[53]), Scratch::new("windows"));
         let site = Self {
@@ -59,7 +61,7 @@ impl Site {
         };
         site.names.set_services("_ldap._tcp.dc._msdcs.corp.example", [0, 1, 2].map(|place| site.record(place)).into());
         site.publish_role(0);
-        Some(site)
+        site
     }
 
     fn record(&self, place: usize) -> (u16, String) {

@@ -84,7 +84,7 @@ impl Day {
         }
     }
 
-    fn start_servers(&self) -> Option<Vec<Server>> {
+    fn start_servers(&self) -> Vec<Server> {
         let settings = |is_primary: bool| {
             let is_closed = self.access == Access::Closed || (self.access == Access::StricterPrimary && is_primary);
             let others = if is_closed { "by users read by * none" } else { "by * read" };
@@ -102,13 +102,12 @@ impl Day {
             Servers::WithReadOnlyStandby => Some(Settings { is_replica: true, ..settings(false) }),
             Servers::TwoWritable => Some(settings(false)),
         };
-        [settings(true)].into_iter().chain(second).map(|settings| slapd(settings).map(Server::Slapd)).collect()
+        [settings(true)].into_iter().chain(second).map(|settings| Server::Slapd(slapd(settings))).collect()
     }
 
-    /// Returns `None` if slapd is not installed.
-    pub(super) fn play(&self, front: Front) -> Option<Outcome> {
-        let mut servers = self.start_servers()?;
-        let site = Site::new(&mut servers, self.has_tls)?;
+    pub(super) fn play(&self, front: Front) -> Outcome {
+        let mut servers = self.start_servers();
+        let site = Site::new(&mut servers, self.has_tls);
         site.forwarders.iter().filter(|_| self.is_far).for_each(|forwarder| forwarder.delay_requests(VPN_ROUND_TRIP));
         let (configuration, names) = match self.disturbances.contains(&Disturbance::SilentDns).then(|| site.by_dns()) {
             Some((configuration, names)) => (configuration, Some(names)),
@@ -123,7 +122,7 @@ impl Day {
             Front::Bindproxy => proxy.insert(plain.start()).endpoint(),
             Front::Haproxy => haproxy.insert(haproxy::start(&site)).1.clone(),
         };
-        let mut programs = if self.has_programs { Vec::from(Program::both(&endpoint)?) } else { Vec::new() };
+        let mut programs = if self.has_programs { Vec::from(Program::both(&endpoint)) } else { Vec::new() };
         // With the start, because the proxy reads the lockout policy then, as it does once a minute.
         sleep(SETTLING + IDLE);
         let idle_before = IdleTraffic::so_far(site.servers);
@@ -178,6 +177,6 @@ impl Day {
         harm.extend((stranded > 0).then(|| format!("{stranded} writers still fail at the end of the day")));
         harm.extend(idle[1].exceeds(idle[0]).then(|| format!("the idle traffic has grown: {idle:?}")));
         let log = proxy.map(|proxy| proxy.log()).unwrap_or_default();
-        Some(Outcome { tally, idle, harm, story: format!("{events:.1?}\n{log}") })
+        Outcome { tally, idle, harm, story: format!("{events:.1?}\n{log}") }
     }
 }

@@ -33,7 +33,7 @@ fn what_succeeds_directly_succeeds_through_the_proxy() {
         let is_time_left = || time.is_some_and(|time| clock.elapsed() < time);
         while let Some(seed) = seed.take().or_else(|| is_time_left().then(|| next.fetch_add(1, Ordering::Relaxed))) {
             let day = Day::draw(seed, disturbances);
-            let Some(outcome) = day.play(Front::Bindproxy) else { return };
+            let outcome = day.play(Front::Bindproxy);
             println!("seed {seed}: {:?}, idle {:?}: {day:?}", outcome.tally, outcome.idle);
             outcome.tally.iter().for_each(|(verdict, count)| *tally.lock().entry(*verdict).or_default() += count);
             if !outcome.harm.is_empty() {

@@ -38,7 +38,7 @@ fn beside_haproxy() {
     let days = days();
     let column = |front| {
         thread::scope(|scope| {
-            let threads: Vec<_> = days.iter().map(|(_, day)| scope.spawn(move || day.play(front).unwrap())).collect();
+            let threads: Vec<_> = days.iter().map(|(_, day)| scope.spawn(move || day.play(front))).collect();
             threads.into_iter().map(|thread| thread.join().unwrap()).collect::<Vec<_>>()
         })
     };

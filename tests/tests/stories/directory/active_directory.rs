@@ -17,23 +17,26 @@ pub(crate) struct Controllers {
 }
 
 /// Samba as it comes: the former password works for another hour.
-pub(crate) fn one_controller() -> Option<&'static Controllers> {
-    static SHARED: OnceLock<Option<Controllers>> = OnceLock::new();
-    SHARED.get_or_init(|| Some(Controllers { samba: start(60)?, domain: None })).as_ref()
+pub(crate) fn one_controller() -> &'static Controllers {
+    static SHARED: OnceLock<Controllers> = OnceLock::new();
+    SHARED.get_or_init(|| Controllers { samba: start(60), domain: None })
 }
 
 /// Here the former password is wrong at once.
-pub(crate) fn three_controllers() -> Option<&'static Controllers> {
-    static SHARED: OnceLock<Option<Controllers>> = OnceLock::new();
-    SHARED.get_or_init(|| start(0).map(|samba| Controllers { domain: Some(Domain::around(&samba)), samba })).as_ref()
+pub(crate) fn three_controllers() -> &'static Controllers {
+    static SHARED: OnceLock<Controllers> = OnceLock::new();
+    SHARED.get_or_init(|| {
+        let samba = start(0);
+        Controllers { domain: Some(Domain::around(&samba)), samba }
+    })
 }
 
-fn start(former_password_minutes: u32) -> Option<Samba> {
-    let samba = Samba::start_quiet(former_password_minutes)?;
+fn start(former_password_minutes: u32) -> Samba {
+    let samba = Samba::start_quiet(former_password_minutes);
     let [full, _] = RIGHTS.map(|rights| samba.add_user(&rights.reader(), READER_PASSWORD));
     // Only administrators read an account's own policy.
     samba.modify(&Samba::dn("Domain Admins"), &[(Change::Add, "member", &[full.as_bytes()])]);
-    Some(samba)
+    samba
 }
 
 fn policy_dn(user: &str) -> String {

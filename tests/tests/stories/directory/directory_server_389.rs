@@ -16,13 +16,13 @@ const CHANGE: &str = "pwdUpdateTime || modifyTimestamp";
 const POLICY: &str = "passwordLockout || passwordMaxFailure || passwordResetFailureCount || passwordLockoutDuration || \
                       passwordUnlock || passwordTrackUpdateTime || nsslapd-pwpolicy-local || passwordIsGlobalPolicy";
 
-pub(crate) fn shared() -> Option<&'static DirectoryServer389> {
-    static SHARED: OnceLock<Option<DirectoryServer389>> = OnceLock::new();
-    SHARED.get_or_init(start).as_ref()
+pub(crate) fn shared() -> &'static DirectoryServer389 {
+    static SHARED: OnceLock<DirectoryServer389> = OnceLock::new();
+    SHARED.get_or_init(start)
 }
 
-fn start() -> Option<DirectoryServer389> {
-    let server = DirectoryServer389::start_without_tls()?;
+fn start() -> DirectoryServer389 {
+    let server = DirectoryServer389::start_without_tls();
     server.turn_access_log_off();
     front::replace(&mut server.admin(), "cn=config", &[("nsslapd-pwpolicy-local", "on")]);
     for rights in Rights::ALL {
@@ -42,7 +42,7 @@ fn start() -> Option<DirectoryServer389> {
             }
         }
     }
-    Some(server)
+    server
 }
 
 fn policy_dn(user: &str) -> String {

@@ -12,9 +12,9 @@ use crate::setup::{HOUR, Kind, Policy, Rights};
 /// Every account may read the time of a change.
 const RIGHTS: [Rights; 3] = [Rights::Full, Rights::NoPolicy, Rights::NoCounter];
 
-pub(crate) fn shared() -> Option<&'static FreeIpa> {
+pub(crate) fn shared() -> &'static FreeIpa {
     static READERS: Once = Once::new();
-    let ipa = FreeIpa::shared()?;
+    let ipa = FreeIpa::shared();
     READERS.call_once(|| {
         for rights in RIGHTS {
             let reader = ipa.add_user(&rights.reader(), READER_PASSWORD);
@@ -25,7 +25,7 @@ pub(crate) fn shared() -> Option<&'static FreeIpa> {
             }
         }
     });
-    Some(ipa)
+    ipa
 }
 
 impl Directory for FreeIpa {

@@ -61,16 +61,15 @@ pub(crate) trait Directory: Sync {
     }
 }
 
-/// Returns `None` if the server is not installed and that is allowed.
-pub(crate) fn of(kind: Kind) -> Option<&'static dyn Directory> {
-    Some(match kind {
-        Kind::OpenLdap => openldap::shared()?,
-        Kind::DirectoryServer389 => directory_server_389::shared()?,
-        Kind::FreeIpa => free_ipa::shared()?,
+pub(crate) fn of(kind: Kind) -> &'static dyn Directory {
+    match kind {
+        Kind::OpenLdap => openldap::shared(),
+        Kind::DirectoryServer389 => directory_server_389::shared(),
+        Kind::FreeIpa => free_ipa::shared(),
         Kind::OpenDj => &*opendj::SHARED,
-        Kind::Samba => active_directory::one_controller()?,
-        Kind::ThreeControllers => active_directory::three_controllers()?,
-    })
+        Kind::Samba => active_directory::one_controller(),
+        Kind::ThreeControllers => active_directory::three_controllers(),
+    }
 }
 
 fn spellings(dn: &str) -> Vec<String> {

@@ -8,19 +8,19 @@ use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, SUFFIX, Settings, Slapd};
 use super::{Counter, Directory, READER_PASSWORD};
 use crate::setup::{Kind, Policy, Rights};
 
-pub(crate) fn shared() -> Option<&'static Slapd> {
-    static SHARED: OnceLock<Option<Slapd>> = OnceLock::new();
-    SHARED.get_or_init(|| start(Settings::default())).as_ref()
+pub(crate) fn shared() -> &'static Slapd {
+    static SHARED: OnceLock<Slapd> = OnceLock::new();
+    SHARED.get_or_init(|| start(Settings::default()))
 }
 
 /// Its clock is five minutes behind.
-pub(crate) fn behind() -> Option<&'static Slapd> {
-    static SHARED: OnceLock<Option<Slapd>> = OnceLock::new();
-    SHARED.get_or_init(|| start(Settings { clock_lead: -300, ..Settings::default() })).as_ref()
+pub(crate) fn behind() -> &'static Slapd {
+    static SHARED: OnceLock<Slapd> = OnceLock::new();
+    SHARED.get_or_init(|| start(Settings { clock_lead: -300, ..Settings::default() }))
 }
 
 /// Starts one with the reader accounts.
-pub(crate) fn start(settings: Settings) -> Option<Slapd> {
+pub(crate) fn start(settings: Settings) -> Slapd {
     let hide =
         |what: &str, rights: Rights| format!("to {what} by dn.exact={} none by * break", Slapd::dn(&rights.reader()));
     let access = vec![
@@ -31,10 +31,10 @@ pub(crate) fn start(settings: Settings) -> Option<Slapd> {
     ];
     // Only `cn=config` tells which of several policies is the default.
     let global = "database config\naccess to * by dn.regex=^uid=reader-nopolicy, none by users read";
-    let slapd = Slapd::start(&Settings { access, global, ..settings })?;
+    let slapd = Slapd::start(&Settings { access, global, ..settings });
     front::replace(&mut slapd.admin(), &policy_dn("default"), &[("pwdMustChange", "FALSE")]);
     Rights::ALL.iter().for_each(|rights| drop(slapd.add_user(&rights.reader(), READER_PASSWORD)));
-    Some(slapd)
+    slapd
 }
 
 fn policy_dn(name: &str) -> String {

@@ -14,7 +14,7 @@ use crate::fixture::{FIRST_PASSWORD, Fixture, Way};
 use crate::setup::{Kind, Policy, Setup};
 
 fn guesses_do_not_lock(kind: Kind) {
-    let Some(fixture) = fixture(kind, "guessed", Setup::under(Policy::for_good(5))) else { return };
+    let fixture = fixture(kind, "guessed", Setup::under(Policy::for_good(5)));
     (0..4).for_each(|round| fixture.spend_budget(round));
     let reached = fixture.tap.take().len();
     assert!((1..=3).contains(&reached), "{reached}");
@@ -32,7 +32,7 @@ fn guesses_do_not_lock_an_account_of_free_ipa() {
 
 #[test]
 fn a_typing_error_at_a_threshold_of_three_costs_at_most_a_second_try() {
-    let Some(fixture) = fixture(Kind::OpenLdap, "typing-three", Setup::under(Policy::for_good(3))) else { return };
+    let fixture = fixture(Kind::OpenLdap, "typing-three", Setup::under(Policy::for_good(3)));
     assert_eq!(fixture.login(OWNER, "typing-error"), 49);
     assert_eq!(fixture.try_twice(OWNER, FIRST_PASSWORD), 0);
 }
@@ -41,7 +41,7 @@ fn a_typing_error_at_a_threshold_of_three_costs_at_most_a_second_try() {
 #[test]
 fn a_typing_error_at_a_threshold_of_two_holds_the_owner_back_only_while_it_counts() {
     let policy = Policy { window_seconds: Some(2), ..Policy::for_good(2) };
-    let Some(fixture) = fixture(Kind::OpenLdap, "typing-two", Setup::under(policy)) else { return };
+    let fixture = fixture(Kind::OpenLdap, "typing-two", Setup::under(policy));
     assert_eq!(fixture.login(OWNER, "typing-error"), 49);
     wait::until_true("the owner to be let in", PATIENCE, || fixture.login(OWNER, FIRST_PASSWORD) == 0);
     assert_eq!(["another-error", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [49, 0]);
@@ -50,7 +50,7 @@ fn a_typing_error_at_a_threshold_of_two_holds_the_owner_back_only_while_it_count
 #[test]
 fn holding_back_ends_when_a_lock_would_have_ended() {
     let policy = Policy { lock_seconds: Some(2), ..Policy::for_good(5) };
-    let Some(fixture) = fixture(Kind::OpenLdap, "lock-time", Setup::under(policy)) else { return };
+    let fixture = fixture(Kind::OpenLdap, "lock-time", Setup::under(policy));
     fixture.spend_budget(0);
     assert_eq!(fixture.counter().failures, 3);
     wait::until_true("the owner to be let in", PATIENCE, || fixture.try_twice(OWNER, FIRST_PASSWORD) == 0);
@@ -84,7 +84,7 @@ fn setup_for(owner: Way) -> Setup {
 }
 
 fn the_last_attempt_is_kept(user: &str, owner: Way) {
-    let Some(fixture) = fixture(Kind::OpenLdap, user, setup_for(owner)) else { return };
+    let fixture = fixture(Kind::OpenLdap, user, setup_for(owner));
     during_guessing(&fixture, |ten_more| {
         ten_more();
         assert!(is_let_in(&fixture, owner));
@@ -102,7 +102,7 @@ fn the_last_attempt_is_kept_for_a_password_that_comes_again() {
 }
 
 fn the_attempt_after_a_flush_is_kept(user: &str, owner: Way) {
-    let Some(fixture) = fixture(Kind::OpenLdap, user, setup_for(owner)) else { return };
+    let fixture = fixture(Kind::OpenLdap, user, setup_for(owner));
     fixture.spend_budget(0);
     during_guessing(&fixture, |ten_more| {
         ten_more();
@@ -125,7 +125,7 @@ fn the_attempt_after_a_flush_is_kept_for_a_password_that_comes_again() {
 
 #[test]
 fn a_password_that_is_held_back_gets_the_sub_code_of_a_wrong_one() {
-    let Some(fixture) = fixture(Kind::Samba, "sub-code", Setup::under(Policy::for_good(5))) else { return };
+    let fixture = fixture(Kind::Samba, "sub-code", Setup::under(Policy::for_good(5)));
     let mut direct = fixture.directory.servers()[0].connect();
     let guess = |number| request::bind(fixture.dn(), format!("elsewhere-{number}"));
     let refusal = (0..3).map(|number| direct.ask(&guess(number))).last().unwrap();
@@ -137,7 +137,7 @@ fn a_password_that_is_held_back_gets_the_sub_code_of_a_wrong_one() {
 
 #[test]
 fn explain_says_first_that_passwords_are_held_back() {
-    let Some(fixture) = fixture(Kind::OpenLdap, "explained", Setup::under(Policy::for_good(5))) else { return };
+    let fixture = fixture(Kind::OpenLdap, "explained", Setup::under(Policy::for_good(5)));
     fixture.spend_budget(0);
     let admin = fixture.proxies.member(0).admin_url();
     let text = process::run(Command::new(binary()).args(["explain", fixture.dn(), "--admin", &admin]));

@@ -44,7 +44,7 @@ fn warnings(proxies: &Proxies, member: usize) -> usize {
 
 #[test]
 fn the_requests_of_a_browser_are_sent_together_and_raise_no_alert() {
-    let Some(slapd) = &openldap::start(Settings::default()) else { return };
+    let slapd = &openldap::start(Settings::default());
     let (front, logins) = SlowLogins::before(slapd, "browsing", 100);
     let proxies = start(slapd, "browsing", 5, 1, &front);
     for _page in 0..2 {
@@ -75,7 +75,7 @@ impl Script for ChangeAfterLogin {
 
 #[test]
 fn a_burst_that_meets_a_change_of_the_password_is_reported() {
-    let Some(slapd) = openldap::shared() else { return };
+    let slapd = openldap::shared();
     let script = Arc::new(ChangeAfterLogin { slapd, is_armed: AtomicBool::new(false) });
     let (front, dn) = (Front::before(slapd.endpoint(), script.clone()), Slapd::dn("unlucky"));
     let proxies = start(slapd, "unlucky", 5, 1, &front);
@@ -89,7 +89,7 @@ fn a_burst_that_meets_a_change_of_the_password_is_reported() {
 
 #[test]
 fn a_service_account_does_not_queue_and_is_reported_once_it_is_busy() {
-    let Some(slapd) = &openldap::start(Settings::default()) else { return };
+    let slapd = &openldap::start(Settings::default());
     let (front, logins) = SlowLogins::before(slapd, "serving", 40);
     let (proxies, dn) = (start(slapd, "serving", 5, 3, &front), Slapd::dn("serving"));
     let work = |client| assert_eq!(login(&proxies.member(client).endpoint(), &dn, "right"), 0);
@@ -104,7 +104,7 @@ fn a_service_account_does_not_queue_and_is_reported_once_it_is_busy() {
 
 #[test]
 fn the_root_dn_does_not_queue() {
-    let Some(slapd) = &openldap::start(Settings::default()) else { return };
+    let slapd = &openldap::start(Settings::default());
     let (front, logins) = SlowLogins::before(slapd, slapd::ADMIN, 40);
     let proxies = start(slapd, "beside-root", 5, 3, &front);
     let work = |client| assert_eq!(login(&proxies.member(client).endpoint(), slapd::ADMIN, slapd::ADMIN_PASSWORD), 0);
@@ -115,7 +115,7 @@ fn the_root_dn_does_not_queue() {
 /// Three members may have three logins in flight, and a threshold of 3 locks the account if they all fail.
 #[test]
 fn too_many_members_for_the_threshold_are_safe_only_while_no_account_is_busy() {
-    let Some(slapd) = &openldap::start(Settings::default()) else { return };
+    let slapd = &openldap::start(Settings::default());
     let (front, _) = SlowLogins::before(slapd, "crowded", 20);
     let (proxies, dn) = (start(slapd, "crowded", 3, 3, &front), Slapd::dn("crowded"));
     let work = |member| {

@@ -27,7 +27,7 @@ fn reset(fixture: &Fixture<'_>, password: &str) {
 #[test]
 fn the_new_password_gets_in_after_two_forgotten_devices_and_the_phone() {
     for kind in [Kind::OpenLdap, Kind::DirectoryServer389] {
-        let Some(fixture) = fixture(kind, "forgotten", Setup::under(Policy::for_good(5))) else { return };
+        let fixture = fixture(kind, "forgotten", Setup::under(Policy::for_good(5)));
         assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
         reset(&fixture, "new");
         assert_eq!(["tablet", "laptop", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [49; 3]);
@@ -42,7 +42,7 @@ fn a_password_that_was_right_between_two_resets_does_not_lock() {
         [(Kind::OpenLdap, Rights::Full), (Kind::FreeIpa, Rights::Full), (Kind::DirectoryServer389, Rights::NoPolicy)]
     {
         let setup = Setup { reserve: Some(1), rights, ..Setup::under(Policy::for_good(5)) };
-        let Some(fixture) = fixture(kind, "reset-twice", setup) else { return };
+        let fixture = fixture(kind, "reset-twice", setup);
         // So that the second reset can carry the time of the first.
         let since_epoch = SystemTime::UNIX_EPOCH.elapsed().unwrap();
         sleep(Duration::from_secs(since_epoch.as_secs() + 1) - since_epoch + Duration::from_millis(50));
@@ -56,16 +56,16 @@ fn a_password_that_was_right_between_two_resets_does_not_lock() {
 }
 
 /// The owner tries three passwords, each twice, and they use up the budget.
-fn after_three_wrong_tries(user: &str) -> Option<Fixture<'static>> {
-    let fixture = fixture(Kind::Samba, user, Setup::under(Policy::for_good(5)))?;
+fn after_three_wrong_tries(user: &str) -> Fixture<'static> {
+    let fixture = fixture(Kind::Samba, user, Setup::under(Policy::for_good(5)));
     assert_eq!(["one", "two", "three"].map(|password| fixture.try_twice(OWNER, password)), [49; 3]);
     assert_eq!(fixture.counter().failures, 3);
-    Some(fixture)
+    fixture
 }
 
 #[test]
 fn a_temporary_password_gets_the_answer_that_it_must_be_changed() {
-    let Some(fixture) = after_three_wrong_tries("temporary") else { return };
+    let fixture = after_three_wrong_tries("temporary");
     assert_eq!(fixture.reset(Place::Elsewhere, "temporary"), 0);
     front::replace(&mut fixture.directory.admin(), fixture.dn(), &[("pwdLastSet", "0")]);
     let answer = fixture.bind(Way { source: 2, ..OWNER }, "temporary");
@@ -74,14 +74,14 @@ fn a_temporary_password_gets_the_answer_that_it_must_be_changed() {
 
 #[test]
 fn a_reset_to_a_password_that_was_tried_lets_it_in() {
-    let Some(fixture) = after_three_wrong_tries("tried-before") else { return };
+    let fixture = after_three_wrong_tries("tried-before");
     reset(&fixture, "two");
     assert_eq!(fixture.try_twice(OWNER, "two"), 0);
 }
 
 #[test]
 fn a_password_that_has_failed_after_a_change_gets_in_once_it_is_set_again() {
-    let Some(fixture) = fixture(Kind::OpenLdap, "printer", Setup::under(Policy::for_good(5))) else { return };
+    let fixture = fixture(Kind::OpenLdap, "printer", Setup::under(Policy::for_good(5)));
     for next in ["other", "printer"] {
         (0..6).for_each(|_| assert_eq!(fixture.login(OWNER, "printer"), 49));
         reset(&fixture, next);
@@ -91,9 +91,7 @@ fn a_password_that_has_failed_after_a_change_gets_in_once_it_is_set_again() {
 
 #[test]
 fn an_account_that_an_access_rule_had_disabled_gets_in_after_the_ttl() {
-    let Some(slapd) = openldap::start(Settings { disabled: Some("(title=disabled)"), ..Settings::default() }) else {
-        return;
-    };
+    let slapd = openldap::start(Settings { disabled: Some("(title=disabled)"), ..Settings::default() });
     let fixture = Fixture::set(&slapd, "on-leave", Setup { has_short_ttls: true, ..Setup::under(Policy::for_good(5)) });
     front::replace(&mut slapd.admin(), fixture.dn(), &[("title", "disabled")]);
     assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 49);
@@ -106,7 +104,7 @@ fn an_account_that_an_access_rule_had_disabled_gets_in_after_the_ttl() {
 fn a_change_that_is_hidden_under_a_local_policy_lets_the_password_in_after_the_ttl() {
     let setup = Setup::under(Policy::for_good(5));
     let setup = Setup { rights: Rights::NoChange, has_short_ttls: true, ..setup };
-    let Some(fixture) = fixture(Kind::DirectoryServer389, "hidden-change", setup) else { return };
+    let fixture = fixture(Kind::DirectoryServer389, "hidden-change", setup);
     assert_eq!([FIRST_PASSWORD, "early"].map(|password| fixture.login(OWNER, password)), [0, 49]);
     reset(&fixture, "early");
     wait::until_true("the owner to be let in", PATIENCE, || fixture.login(OWNER, "early") == 0);
@@ -114,7 +112,7 @@ fn a_change_that_is_hidden_under_a_local_policy_lets_the_password_in_after_the_t
 
 #[test]
 fn the_phones_of_people_who_have_left_lock_nobody_else() {
-    let Some(slapd) = openldap::shared() else { return };
+    let slapd = openldap::shared();
     let fixture = Fixture::set(slapd, "stays", Setup { reserve: None, ..Setup::under(Policy::for_good(5)) });
     let leavers = ["left-1", "left-2", "left-3"].map(|user| slapd.add_user(user, "right"));
     let phones = || leavers.each_ref().map(|dn| fixture.connect(OWNER).bind(dn, "right"));
@@ -146,7 +144,7 @@ impl Script for Leaver {
 
 #[test]
 fn an_account_deleted_during_policy_discovery_does_not_seem_to_hide_its_counter() {
-    let Some(slapd) = &openldap::start(Settings::default()) else { return };
+    let slapd = &openldap::start(Settings::default());
     let setup = Setup::under(Policy::for_good(5));
     slapd.set_default(&mut slapd.admin(), setup.policy);
     let leaver = Arc::new(Leaver { dn: slapd.add_user("leaving", "right"), admin: Mutex::new(Some(slapd.admin())) });
@@ -159,7 +157,7 @@ fn an_account_deleted_during_policy_discovery_does_not_seem_to_hide_its_counter(
 
 #[test]
 fn a_phone_with_the_name_from_before_a_rename_does_not_keep_the_owner_out() {
-    let Some(slapd) = openldap::shared() else { return };
+    let slapd = openldap::shared();
     let fixture = Fixture::set(slapd, "maiden-name", Setup::under(Policy::for_good(5)));
     assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
     assert_eq!(slapd.admin().ask(&request::modify_dn(fixture.dn(), "uid=married-name")).code(), 0);
@@ -175,9 +173,7 @@ fn a_phone_with_the_name_from_before_a_rename_does_not_keep_the_owner_out() {
 fn explain_says_when_an_edit_or_a_reset_keeps_even_the_last_login_out() {
     let setup = Setup { rights: Rights::NoPolicy, ..Setup::under(Policy::for_good(2)) };
     for attribute in ["sn", "userPassword"] {
-        let Some(fixture) = fixture(Kind::DirectoryServer389, &format!("other-{attribute}"), setup.clone()) else {
-            return;
-        };
+        let fixture = fixture(Kind::DirectoryServer389, &format!("other-{attribute}"), setup.clone());
         let explain = format!("/api/v1/explain?name={}", fixture.dn());
         let explained = || fixture.proxies.member(0).get(&explain).unwrap().1;
         assert_eq!([FIRST_PASSWORD, "first guess"].map(|password| fixture.login(OWNER, password)), [0, 49]);

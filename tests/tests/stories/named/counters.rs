@@ -17,7 +17,7 @@ use crate::setup::{Kind, Policy, Rights, Setup};
 
 #[test]
 fn controllers_behind_one_address_are_one_budget() {
-    let Some(domain) = directory::of(Kind::ThreeControllers) else { return };
+    let domain = directory::of(Kind::ThreeControllers);
     let (setup, mut admin, controllers) = (Setup::under(Policy::for_good(5)), domain.admin(), domain.servers());
     domain.add_user(&mut admin, "balanced", "right", Some(setup.policy));
     let (dn, balancer) = (domain.dn("balanced"), Forwarder::start(controllers[1].socket_address()));
@@ -43,7 +43,7 @@ fn controllers_behind_one_address_are_one_budget() {
 
 /// As on Debian, this slapd has no `cn=Monitor` that would tell its time.
 fn with_clock(clock_lead: i32, members: usize, story: impl FnOnce(&Fixture<'_>)) {
-    let Some(slapd) = openldap::start(Settings { clock_lead, ..Settings::default() }) else { return };
+    let slapd = openldap::start(Settings { clock_lead, ..Settings::default() });
     let policy = Policy { window_seconds: Some(120), ..Policy::for_good(5) };
     story(&Fixture::set(&slapd, "clock", Setup { members, ..Setup::under(policy) }));
 }
@@ -91,9 +91,7 @@ fn an_attempt_is_not_called_safe_by_a_clock_that_nothing_has_measured() {
 #[test]
 fn a_restart_does_not_prolong_the_hold_where_only_the_first_failure_has_a_time() {
     let setup = Setup::under(Policy { lock_seconds: Some(3), ..Policy::for_good(9) });
-    let Some(mut fixture) = fixture(Kind::DirectoryServer389, "undated", Setup { reserve: Some(6), ..setup }) else {
-        return;
-    };
+    let mut fixture = fixture(Kind::DirectoryServer389, "undated", Setup { reserve: Some(6), ..setup });
     (1..=3).for_each(|source| assert_eq!(fixture.login(Way { source, ..GUESSER }, &format!("guess-{source}")), 49));
     sleep(Duration::from_secs(5));
     fixture.proxies.restart(0);

@@ -42,8 +42,8 @@ impl Script for Reads {
 
 /// Sends the right password from `host` while all guesses are waiting. Returns its result code, and the reads of the
 /// account that have come before it.
-fn login_behind_guesses(user: &str, has_logged_in: bool, host: u8) -> Option<(u32, usize)> {
-    let slapd = openldap::shared()?;
+fn login_behind_guesses(user: &str, has_logged_in: bool, host: u8) -> (u32, usize) {
+    let slapd = openldap::shared();
     let (setup, dn) = (Setup::under(Policy::for_good(5)), Slapd::dn(user));
     Directory::add_user(slapd, &mut slapd.admin(), user, "right", Some(setup.policy));
     let reads = Arc::new(Reads { dn: dn.clone(), gate: RwLock::new(()), all: 0.into(), before_login: 0.into() });
@@ -71,18 +71,18 @@ fn login_behind_guesses(user: &str, has_logged_in: bool, host: u8) -> Option<(u3
         drop(held);
         right.join().unwrap()
     });
-    Some((code, reads.before_login.load(Ordering::SeqCst)))
+    (code, reads.before_login.load(Ordering::SeqCst))
 }
 
 #[test]
 fn the_owner_does_not_wait_behind_all_guesses_of_another_source() {
-    let Some((code, reads)) = login_behind_guesses("flooded", false, 2) else { return };
+    let (code, reads) = login_behind_guesses("flooded", false, 2);
     assert_eq!(code, 0);
     assert!((2..20).contains(&reads), "{reads} reads");
 }
 
 #[test]
 fn the_good_password_does_not_overtake_the_guesses_of_its_source() {
-    let Some((code, _)) = login_behind_guesses("overtaken", true, GUESSER) else { return };
+    let (code, _) = login_behind_guesses("overtaken", true, GUESSER);
     assert_eq!(code, 49);
 }

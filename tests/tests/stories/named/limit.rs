@@ -11,15 +11,15 @@ const POLICY: Policy = Policy { threshold: 5, window_seconds: None, lock_seconds
 const ONE_ADDRESS: Attack = Attack { way: GUESSER, has_many_sources: false, manner: Manner::OneByOne };
 const MANY_ADDRESSES: Attack = Attack { has_many_sources: true, ..ONE_ADDRESS };
 
-fn tell(kind: Kind, user: &str, setup: Setup, steps: &[Step]) -> Option<Played> {
+fn tell(kind: Kind, user: &str, setup: Setup, steps: &[Step]) -> Played {
     let story = Story { default: POLICY, setup, steps: steps.to_vec() };
-    Some(play(directory::of(kind)?, user, &story).unwrap_or_else(|report| panic!("{report}")))
+    play(directory::of(kind), user, &story).unwrap_or_else(|report| panic!("{report}"))
 }
 
 #[test]
 fn guesses_from_one_address_stop_only_that_one_until_a_flush() {
     let steps = [Step::Attack(ONE_ADDRESS), Step::Login(OWNER), Step::Flush(OWNER), Step::Login(GUESSER)];
-    let Some(played) = tell(Kind::OpenLdap, "limit-one", Setup::under(POLICY), &steps) else { return };
+    let played = tell(Kind::OpenLdap, "limit-one", Setup::under(POLICY), &steps);
     assert_eq!(played.stopped, 1, "only the guesser's own try with the right password");
 }
 
@@ -28,7 +28,7 @@ fn guesses_from_many_addresses_stop_all_at_every_member_until_a_change() {
     let setup = Setup { members: 3, ..Setup::under(POLICY) };
     let attack = Step::Attack(Attack { manner: Manner::AtOnce, ..MANY_ADDRESSES });
     let steps = [attack, Step::Reset(Place::Elsewhere), Step::Wait { milliseconds: 3_700 }, Step::Login(OWNER)];
-    let Some(played) = tell(Kind::OpenLdap, "limit-many", setup, &steps) else { return };
+    let played = tell(Kind::OpenLdap, "limit-many", setup, &steps);
     assert_eq!(played.stopped, 1, "only the guesser's own try with the right password");
 }
 

@@ -24,8 +24,8 @@ use crate::setup::{Kind, Setup};
 const OWNER: Way = Way { name: 0, source: 0, member: 0 };
 const GUESSER: Way = Way { source: 1, ..OWNER };
 
-fn fixture(kind: Kind, user: &str, setup: Setup) -> Option<Fixture<'static>> {
-    Some(Fixture::set(directory::of(kind)?, user, setup))
+fn fixture(kind: Kind, user: &str, setup: Setup) -> Fixture<'static> {
+    Fixture::set(directory::of(kind), user, setup)
 }
 
 impl Fixture<'_> {

@@ -12,7 +12,7 @@ use crate::tap::Span;
 
 /// The device has logged in with the password, and goes on with it for longer than `firstTTLSeconds` after the change.
 fn costs_one_failure(kind: Kind, user: &str, setup: Setup, names: usize) {
-    let Some(fixture) = fixture(kind, user, setup) else { return };
+    let fixture = fixture(kind, user, setup);
     (0..names).for_each(|name| assert_eq!(fixture.login(OWNER.after(name), FIRST_PASSWORD), 0));
     assert_eq!(fixture.reset(Place::Elsewhere, "new"), 0);
     sleep(SETTLED);
@@ -43,7 +43,7 @@ fn an_old_password_costs_one_failure_at_a_threshold_of_two() {
 fn an_old_password_costs_one_failure_under_several_names_at_once() {
     for (user, reserve) in [("old-at-once", None), ("old-at-once-soft", Some(1))] {
         let setup = Setup { reserve, ..Setup::under(Policy::for_good(2)) };
-        let Some(fixture) = fixture(Kind::FreeIpa, user, setup) else { return };
+        let fixture = fixture(Kind::FreeIpa, user, setup);
         assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
         assert_eq!(fixture.reset(Place::Elsewhere, "new"), 0);
         sleep(SETTLED);

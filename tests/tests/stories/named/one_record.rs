@@ -11,7 +11,7 @@ use crate::setup::{Kind, Policy, Setup};
 
 #[test]
 fn an_owner_who_is_known_by_her_dn_is_let_in_under_every_name_during_guessing() {
-    let Some(fixture) = fixture(Kind::Samba, "known-by-dn", Setup::under(Policy::for_good(5))) else { return };
+    let fixture = fixture(Kind::Samba, "known-by-dn", Setup::under(Policy::for_good(5)));
     assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
     for name in 1..fixture.names.len() {
         fixture.spend_budget(name);
@@ -21,7 +21,7 @@ fn an_owner_who_is_known_by_her_dn_is_let_in_under_every_name_during_guessing() 
 
 #[test]
 fn the_former_password_that_samba_still_takes_does_not_displace_the_new_one() {
-    let Some(fixture) = fixture(Kind::Samba, "two-passwords", Setup::under(Policy::for_good(5))) else { return };
+    let fixture = fixture(Kind::Samba, "two-passwords", Setup::under(Policy::for_good(5)));
     assert_eq!(fixture.reset(Place::Elsewhere, "new"), 0);
     sleep(SETTLED);
     assert_eq!(["new", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [0, 0]);
@@ -31,7 +31,7 @@ fn the_former_password_that_samba_still_takes_does_not_displace_the_new_one() {
 
 #[test]
 fn a_password_that_is_set_through_the_proxy_works_at_once_under_every_name() {
-    let Some(fixture) = fixture(Kind::Samba, "set-through", Setup::under(Policy::for_good(20))) else { return };
+    let fixture = fixture(Kind::Samba, "set-through", Setup::under(Policy::for_good(20)));
     let everywhere = |code| {
         (0..fixture.names.len())
             .for_each(|name| assert_eq!(fixture.login(OWNER.after(name), "new"), code, "{}", fixture.names[name]))
@@ -55,21 +55,21 @@ fn the_record_is_kept(mut fixture: Fixture<'_>, between: impl Fn(&mut Fixture<'_
 #[test]
 fn the_record_survives_a_restart_with_a_state_file() {
     let setup = Setup { has_state_file: true, ..Setup::under(Policy::for_good(5)) };
-    let Some(fixture) = fixture(Kind::Samba, "state-file", setup) else { return };
+    let fixture = fixture(Kind::Samba, "state-file", setup);
     the_record_is_kept(fixture, |fixture| fixture.proxies.restart(0));
 }
 
 #[test]
 fn members_share_the_record() {
     let setup = Setup { members: 3, ..Setup::under(Policy::for_good(5)) };
-    let Some(fixture) = fixture(Kind::Samba, "members", setup) else { return };
+    let fixture = fixture(Kind::Samba, "members", setup);
     the_record_is_kept(fixture, |fixture| fixture.proxies.restart(2));
 }
 
 #[test]
 fn a_password_that_one_member_held_back_is_tried_when_it_comes_again_at_another() {
     let setup = Setup { members: 3, ..Setup::under(Policy::for_good(3)) };
-    let Some(fixture) = fixture(Kind::OpenLdap, "held-elsewhere", setup) else { return };
+    let fixture = fixture(Kind::OpenLdap, "held-elsewhere", setup);
     assert_eq!(["typing-error", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [49, 49]);
     sleep(PAUSE);
     assert_eq!(fixture.login(OWNER.after(1), FIRST_PASSWORD), 0);
@@ -80,7 +80,7 @@ fn a_password_that_one_member_held_back_is_tried_when_it_comes_again_at_another(
 fn a_name_that_leads_to_no_account_gets_the_budget_or_is_refused() {
     for (user, refuses_unresolved_names, forwarded) in [("limited", false, 1..=3), ("refused", true, 0..=0)] {
         let setup = Setup { refuses_unresolved_names, ..Setup::under(Policy::for_good(5)) };
-        let Some(fixture) = fixture(Kind::Samba, user, setup) else { return };
+        let fixture = fixture(Kind::Samba, user, setup);
         for guess in 0..10 {
             let name = ["somebody@child.example.test", "SOMEBODY@child.example.test"][guess % 2];
             assert_eq!(fixture.connect(OWNER).ask(&request::bind(name, format!("guess-{guess}"))).code(), 49);

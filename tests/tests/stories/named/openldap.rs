@@ -27,7 +27,7 @@ fn typing_errors_do_not_keep_the_owner_of_one_time_codes_out() {
         "dn: ou=codes,{SUFFIX}\nobjectClass: organizationalUnit\nobjectClass: oathHOTPParams\nou: codes\n\
          oathOTPLength: 6\noathHOTPLookAhead: 2\noathHMACAlgorithm: 1.2.840.113549.2.7\n"
     );
-    let Some(slapd) = openldap::start(Settings { entries, checks_codes: true, ..Settings::default() }) else { return };
+    let slapd = openldap::start(Settings { entries, checks_codes: true, ..Settings::default() });
     let fixture = Fixture::set(&slapd, "codes", Setup::under(Policy::for_good(5)));
     let parameters = format!("ou=codes,{SUFFIX}");
     let token: [(Change, &str, &[&[u8]]); 5] = [
@@ -48,11 +48,11 @@ fn typing_errors_do_not_keep_the_owner_of_one_time_codes_out() {
 /// The consumer hands each failure to the provider, and shows it only after its next refresh.
 #[test]
 fn guesses_at_a_consumer_that_lags_do_not_lock() {
-    let Some(provider) = openldap::start(Settings { provides_sync: true, ..Settings::default() }) else { return };
+    let provider = openldap::start(Settings { provides_sync: true, ..Settings::default() });
     let dn = provider.add_user("lagging", "initial");
     provider.modify(&dn, &[(Change::Replace, "userPassword", &[FIRST_PASSWORD.as_bytes()])]);
     let settings = Settings { follows: Some(provider.endpoint()), forwards_failures: true, ..Settings::default() };
-    let Some(consumer) = Slapd::start(&settings) else { return };
+    let consumer = Slapd::start(&settings);
     let reader = Slapd::dn(&Rights::Full.reader());
     wait::until_true("the consumer to have the accounts", PATIENCE, || {
         login(&consumer.endpoint(), &reader, READER_PASSWORD) == 0
@@ -78,9 +78,7 @@ fn a_password_that_is_kept_elsewhere_is_refused_no_longer_than_the_ttl() {
     static RIGHT: Mutex<&str> = Mutex::new("old");
     let files = Scratch::new("saslauthd");
     saslauthd::start(&files.join("mux"), |password| password == RIGHT.lock().as_bytes());
-    let Some(slapd) = openldap::start(Settings { saslauthd: Some(files.join("mux")), ..Settings::default() }) else {
-        return;
-    };
+    let slapd = openldap::start(Settings { saslauthd: Some(files.join("mux")), ..Settings::default() });
     let fixture =
         Fixture::set(&slapd, "passed-on", Setup { has_short_ttls: true, ..Setup::under(Policy::for_good(10)) });
     slapd.modify(fixture.dn(), &[(Change::Replace, "userPassword", &[b"{SASL}passed-on"])]);
@@ -92,8 +90,8 @@ fn a_password_that_is_kept_elsewhere_is_refused_no_longer_than_the_ttl() {
 
 /// slapd refuses every password then, as it refuses a wrong one, and counts none.
 fn the_right_password_is_not_remembered_as_wrong(user: &str, attribute: &str, seconds: i64) {
-    let Some(fixture) = fixture(Kind::OpenLdap, user, Setup::under(Policy::for_good(5))) else { return };
-    let slapd = openldap::shared().unwrap();
+    let fixture = fixture(Kind::OpenLdap, user, Setup::under(Policy::for_good(5)));
+    let slapd = openldap::shared();
     slapd.modify(fixture.dn(), &[(Change::Add, attribute, &[time_after(seconds).as_bytes()])]);
     assert_eq!([(); 2].map(|()| fixture.login(OWNER, FIRST_PASSWORD)), [49, 49]);
     slapd.modify(fixture.dn(), &[(Change::Replace, attribute, &[time_after(-seconds).as_bytes()])]);

@@ -37,7 +37,7 @@ impl Fixture<'_> {
 #[test]
 fn failures_that_have_passed_no_proxy_cost_an_unknown_owner_a_second_try() {
     for kind in [Kind::OpenLdap, Kind::Samba] {
-        let Some(fixture) = fixture(kind, "mapped-drive", Setup::under(Policy::for_good(5))) else { return };
+        let fixture = fixture(kind, "mapped-drive", Setup::under(Policy::for_good(5)));
         fixture.fail_elsewhere(3);
         let text = fixture.explain();
         assert_eq!((fixture.try_twice(OWNER, FIRST_PASSWORD), fixture.counter().failures), (0, 0));
@@ -47,7 +47,7 @@ fn failures_that_have_passed_no_proxy_cost_an_unknown_owner_a_second_try() {
 
 #[test]
 fn a_guesser_does_not_take_the_owners_attempt_after_a_restart() {
-    let Some(mut fixture) = fixture(Kind::OpenLdap, "restarted", Setup::under(Policy::for_good(5))) else { return };
+    let mut fixture = fixture(Kind::OpenLdap, "restarted", Setup::under(Policy::for_good(5)));
     for round in 0..2 {
         (0..5).for_each(|number| assert_eq!(fixture.login(GUESSER, &format!("guess-{round}-{number}")), 49));
         if round == 0 {
@@ -59,7 +59,7 @@ fn a_guesser_does_not_take_the_owners_attempt_after_a_restart() {
 
 #[test]
 fn after_a_change_the_phone_and_one_typing_error_cost_no_second_try() {
-    let Some(fixture) = fixture(Kind::OpenLdap, "phone-and-typo", Setup::under(Policy::for_good(5))) else { return };
+    let fixture = fixture(Kind::OpenLdap, "phone-and-typo", Setup::under(Policy::for_good(5)));
     assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
     fixture.set_later("changed");
     assert_eq!([FIRST_PASSWORD, "typing-error", "changed"].map(|password| fixture.login(OWNER, password)), [49, 49, 0]);
@@ -67,7 +67,7 @@ fn after_a_change_the_phone_and_one_typing_error_cost_no_second_try() {
 
 #[test]
 fn a_password_that_was_set_again_is_explained_as_held_back_and_freed_by_a_flush() {
-    let Some(fixture) = fixture(Kind::OpenLdap, "set-again", Setup::under(Policy::for_good(3))) else { return };
+    let fixture = fixture(Kind::OpenLdap, "set-again", Setup::under(Policy::for_good(3)));
     assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
     fixture.set_later(FIRST_PASSWORD);
     assert_eq!((fixture.login(OWNER, "typing-error"), fixture.try_twice(OWNER, FIRST_PASSWORD)), (49, 49));
@@ -79,7 +79,7 @@ fn a_password_that_was_set_again_is_explained_as_held_back_and_freed_by_a_flush(
 
 #[test]
 fn a_flush_frees_a_new_password_that_was_tried_before_it_arrived() {
-    let Some(fixture) = fixture(Kind::OpenLdap, "tried-early", Setup::under(Policy::for_good(3))) else { return };
+    let fixture = fixture(Kind::OpenLdap, "tried-early", Setup::under(Policy::for_good(3)));
     assert_eq!(
         [FIRST_PASSWORD, "next", "next", "next"].map(|password| fixture.login(OWNER, password)),
         [0, 49, 49, 49]
@@ -97,7 +97,7 @@ fn explain_names_the_remedy_for_a_password_that_has_failed_and_may_be_right() {
     for (reserve, failures, remedy) in [(None, 0, "(flush)"), (Some(2), 2, "reset the failure count")] {
         let (user, setup) =
             (format!("was-disabled-{failures}"), Setup { reserve, ..Setup::under(Policy::for_good(5)) });
-        let Some(fixture) = fixture(Kind::OpenLdap, &user, setup) else { return };
+        let fixture = fixture(Kind::OpenLdap, &user, setup);
         (0..6).for_each(|_| assert_eq!(fixture.login(OWNER, "polled"), 49));
         fixture.fail_elsewhere(failures);
         let text = fixture.explain();
@@ -110,7 +110,7 @@ fn explain_names_the_remedy_for_a_password_that_has_failed_and_may_be_right() {
 #[test]
 fn the_remedy_that_explain_names_frees_a_password_that_an_access_rule_had_barred() {
     let settings = Settings { disabled: Some("(employeeType=disabled)"), ..Settings::default() };
-    let Some(slapd) = openldap::start(settings) else { return };
+    let slapd = openldap::start(settings);
     for (user, reserve) in [("barred", None), ("barred-and-held", Some(2))] {
         let fixture = Fixture::set(&slapd, user, Setup { reserve, ..Setup::under(Policy::for_good(5)) });
         let set_type = |value| front::replace(&mut slapd.admin(), fixture.dn(), &[("employeeType", value)]);
@@ -134,7 +134,7 @@ fn the_remedy_that_explain_names_frees_a_password_that_an_access_rule_had_barred
 
 #[test]
 fn explain_says_how_to_reset_the_count_that_holds_a_temporary_password_back() {
-    let Some(fixture) = fixture(Kind::Samba, "temporary", Setup::under(Policy::for_good(5))) else { return };
+    let fixture = fixture(Kind::Samba, "temporary", Setup::under(Policy::for_good(5)));
     fixture.fail_elsewhere(4);
     assert_eq!(fixture.reset(Place::Elsewhere, "Temporary-1"), 0);
     front::replace(&mut fixture.directory.admin(), fixture.dn(), &[("pwdLastSet", "0")]);

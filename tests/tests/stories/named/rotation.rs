@@ -17,7 +17,7 @@ use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
 
 fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
-    let Some(slapd) = &openldap::start(Settings::default()) else { return };
+    let slapd = &openldap::start(Settings::default());
     let setup = Setup { members, ..Setup::under(Policy::for_good(5)) };
     Directory::add_user(slapd, &mut slapd.admin(), user, "password-0", Some(setup.policy));
     let (dn, (front, logins)) = (Slapd::dn(user), SlowLogins::before(slapd, "tated", 3));
@@ -66,9 +66,7 @@ fn a_service_account_with_two_names_is_not_locked_at_three_members() {
 /// 389 DS counts each of these logins, and those that began at no failure do not clear the counter.
 #[test]
 fn a_service_account_whose_password_expires_under_load_is_left_open() {
-    let Some(account) = fixture(Kind::DirectoryServer389, "expiring", Setup::under(Policy::for_good(5))) else {
-        return;
-    };
+    let account = fixture(Kind::DirectoryServer389, "expiring", Setup::under(Policy::for_good(5)));
     (0..5).for_each(|name| assert_eq!(account.login(OWNER.after(name), FIRST_PASSWORD), 0));
     let (admin, expired) = (&mut account.directory.admin(), AtomicUsize::new(0));
     front::replace(admin, &account.directory.entries("expiring")[1], &[("passwordExp", "on")]);
@@ -95,7 +93,7 @@ fn a_service_account_whose_password_expires_under_load_is_left_open() {
 
 #[test]
 fn a_change_of_the_reading_accounts_password_costs_three_busy_members_one_failure() {
-    let Some(slapd) = openldap::shared() else { return };
+    let slapd = openldap::shared();
     let setup = Setup { members: 3, reserve: None, ..Setup::under(Policy::for_good(3)) };
     Directory::add_user(slapd, &mut slapd.admin(), "busy-reader", READER_PASSWORD, Some(setup.policy));
     let reader = Slapd::dn("busy-reader");
@@ -118,7 +116,7 @@ fn a_change_of_the_reading_accounts_password_costs_three_busy_members_one_failur
 
 #[test]
 fn status_says_when_there_are_too_many_members_for_the_threshold() {
-    let Some(slapd) = &openldap::start(Settings::default()) else { return };
+    let slapd = &openldap::start(Settings::default());
     slapd.set_default(&mut slapd.admin(), Policy::for_good(4));
     for members in [2, 3] {
         let setup = Setup { members, ..Setup::under(Policy::for_good(4)) };

@@ -15,7 +15,6 @@ use serde_json::Value;
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::repository;
-use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::kubectl::must;
 use bindproxy_tests::kubernetes::network::Name;
 use bindproxy_tests::kubernetes::registry::Registry;
@@ -32,12 +31,13 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 const REGISTRY: &str = "registry.example.org";
 
 #[test]
+#[cfg_attr(
+    any(not(e2e_full), lacks = "history", lacks = "own_cluster"),
+    ignore = "takes minutes, and needs the history of git and a cluster that was started here: make e2e-full"
+)]
 fn the_guide_leads_from_images_through_an_update_to_the_soft_lockout_and_back() {
-    if !full_or_skip("the going-live guide") {
-        return;
-    }
-    let Some(release) = releases::previous() else { return };
-    let Some(own) = cluster().own_or_skip("the going-live guide") else { return };
+    let release = releases::previous();
+    let own = cluster().own();
     alone_with_namespace("going-live", |namespace| {
         let directory = directory::start();
         let port = directory.secure_address().port();

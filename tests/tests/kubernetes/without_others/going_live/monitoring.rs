@@ -40,7 +40,7 @@ pub(super) fn start_prometheus(desk: &Desk) -> Prometheus {
         files.write(&format!("{name}.json"), pod_targets::of(&pods).to_string());
     }
     job.insert("file_sd_configs".to_owned(), json!([{"files": ["*.json"]}]));
-    Prometheus::configured(&configuration.to_string(), files).expect("Prometheus is installed")
+    Prometheus::configured(&configuration.to_string(), files)
 }
 
 pub(super) fn expect_scraped(prometheus: &Prometheus, namespace: &Namespace) {

@@ -8,7 +8,7 @@ use site::{ALICE, CLEAR, SOON, SRV, Site, endpoints, log_in_until, upstream_in};
 
 #[test]
 fn binds_follow_the_weights_of_the_best_priority() {
-    let Some(site) = Site::of(3) else { return };
+    let site = Site::of(3);
     site.list(&[(0, 0, 3), (1, 0, 1), (2, 1, 100)]);
     let proxy = site.by_srv(CLEAR).start();
     let binds = site.logins(&proxy, 1_000);
@@ -21,7 +21,7 @@ fn binds_follow_the_weights_of_the_best_priority() {
 
 #[test]
 fn a_server_whose_record_is_gone_gets_no_new_bind() {
-    let Some(site) = Site::of(2) else { return };
+    let site = Site::of(2);
     site.list(&[(0, 0, 1)]);
     let proxy = site.by_srv(CLEAR).start();
     let mut staying = proxy.endpoint().connect();
@@ -41,7 +41,7 @@ fn a_server_whose_record_is_gone_gets_no_new_bind() {
 
 #[test]
 fn only_the_clients_of_a_killed_server_notice() {
-    let Some(mut site) = Site::of(3) else { return };
+    let mut site = Site::of(3);
     site.list(&[(0, 0, 1), (1, 0, 1), (2, 0, 1)]);
     let proxy = site.by_srv(CLEAR).section("upstreamPolicy", "sharing: {mode: \"Off\"}").start();
     let (mut of_the_first, mut others) = (Vec::new(), Vec::new());
@@ -67,7 +67,7 @@ fn only_the_clients_of_a_killed_server_notice() {
 /// The full ten minutes are in `upstream/discover/listing.rs`.
 #[test]
 fn nothing_changes_while_the_name_server_is_dead() {
-    let Some(site) = Site::of(2) else { return };
+    let site = Site::of(2);
     site.list(&[(0, 0, 1), (1, 0, 1)]);
     let proxy = site.by_srv(CLEAR).start();
     drop(site.names);
@@ -85,7 +85,7 @@ fn nothing_changes_while_the_name_server_is_dead() {
 
 #[test]
 fn a_target_must_be_in_the_domain_and_in_its_certificate() {
-    let Some(site) = Site::of(1) else { return };
+    let site = Site::of(1);
     let ca_file = site.servers[0].authority().ca_file.display();
     let proxy_for = |target: &str, more: &str| {
         site.names.set_records(SRV, vec![site.record(0, target)]);
@@ -110,7 +110,7 @@ fn a_target_must_be_in_the_domain_and_in_its_certificate() {
 
 #[test]
 fn addresses_that_appear_after_the_start_are_used() {
-    let Some(site) = Site::of(1) else { return };
+    let site = Site::of(1);
     let server = &site.servers[0];
     let (port, ca_file) = (server.ldaps().socket_address().port(), server.authority().ca_file.display());
     let upstream = format!(
@@ -128,7 +128,7 @@ fn addresses_that_appear_after_the_start_are_used() {
 
 #[test]
 fn a_reload_from_host_to_discover_fails_no_login() {
-    let Some(site) = Site::of(3) else { return };
+    let site = Site::of(3);
     site.list(&[(1, 0, 1), (2, 0, 1)]);
     site.servers[2].process().freeze();
     let proxy = site.without_upstreams().upstream("dc0", &site.servers[0].endpoint(), "").start();
@@ -140,7 +140,7 @@ fn a_reload_from_host_to_discover_fails_no_login() {
 
 #[test]
 fn with_affinity_all_proxies_send_a_name_to_one_endpoint() {
-    let Some(site) = Site::of(2) else { return };
+    let site = Site::of(2);
     let names: Vec<_> = (0..30).map(|number| format!("uid=user{number},dc=example,dc=org")).collect();
     for records in [[(0, 0, 1), (1, 0, 1)], [(1, 0, 1), (0, 0, 1)]] {
         site.list(&records);

@@ -28,17 +28,17 @@ pub(super) struct Site {
 }
 
 impl Site {
-    pub(super) fn of(servers: usize) -> Option<Self> {
+    pub(super) fn of(servers: usize) -> Self {
         let start = |number| {
             let names = vec![format!("dc{number}.corp.test"), "dc.evilcorp.test".to_owned()];
-            let slapd = Slapd::start(&Settings { names, listens_everywhere: true, ..Settings::default() })?;
+            let slapd = Slapd::start(&Settings { names, listens_everywhere: true, ..Settings::default() });
             slapd.add_user("alice", "right");
-            Some(slapd)
+            slapd
         };
-        let servers = (0..servers).map(start).collect::<Option<_>>()?;
+        let servers = (0..servers).map(start).collect();
         let (address, scratch) = (ports::free_loopback(&[53]), Scratch::new("names"));
         let resolv_conf = scratch.write("resolv.conf", format!("nameserver {address}\noptions timeout:1 attempts:1\n"));
-        Some(Self { servers, names: Names::start(address), resolv_conf, _scratch: scratch })
+        Self { servers, names: Names::start(address), resolv_conf, _scratch: scratch }
     }
 
     /// Returns a record for a server, and gives its target an address.
