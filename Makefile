@@ -10,21 +10,27 @@ TIMED = .ci/timed target/ci/$@.phases
 # First in a recipe of several steps: the times are told at its end, also when a step fails.
 TELL_TIMES = trap '.ci/timed --report target/ci/$@.phases' EXIT; rm -f target/ci/$@.phases; mkdir -p target/ci
 
+# The one way to build without optimisation. With the whole workspace, and a test among the targets, the libraries have
+# the features that they have in `make test`, and are not built again. A suite builds the programs that it starts.
+BUILD = cargo build --locked --workspace --test directory
+SUITE = cargo test --locked --workspace --test
+
 ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 
-.PHONY: help demo check advisories test test-slow simulation exhaustive mutants differential stories sick ordinary outage sick-table large-site directories guides generate e2e e2e-full cluster-up cluster-down images \
+.PHONY: help demo check check-sources check-build advisories test test-slow test-charts release-check simulation exhaustive mutants differential stories sick ordinary outage sick-table large-site directories guides generate e2e e2e-full cluster-up cluster-down images \
   dockerfile bench fuzz dist packages publish rehearse verify-release clean
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-# With a test among the targets, the libraries have the features that they have in `make test`, and are not built again.
 demo: ## a stale password and a guesser, without and with the proxy, and its status page (ONCE=1: end after the stories)
 	@.ci/need cargo cc
-	@cargo build --locked --workspace --bin bindproxy --test directory
+	@$(BUILD) --bin bindproxy
 	@exec target/debug/bindproxy demo $(if $(ONCE),--once)
 
-check: ## formatting, lints of Rust and of scripts, documentation, dependency policy
+check: check-sources check-build ## formatting, lints of Rust and of scripts, documentation, dependency policy
+
+check-sources: ## the part of `make check` that needs no build
 	@$(TELL_TIMES); \
 	.ci/need cargo cc; \
 	$(TIMED) "lock file is current" cargo fetch --locked; \
@@ -34,10 +40,14 @@ check: ## formatting, lints of Rust and of scripts, documentation, dependency po
 	$(TIMED) "shellcheck" .ci/shellcheck; \
 	$(TIMED) "layers of crates" .ci/layers; \
 	$(TIMED) "kinds of directories" .ci/kinds; \
-	$(TIMED) "cargo clippy" cargo clippy --locked --workspace --all-targets --all-features --keep-going -- -D warnings; \
-	RUSTDOCFLAGS="-D warnings" $(TIMED) "cargo doc" cargo doc --locked --workspace --all-features --no-deps; \
 	$(TIMED) "install cargo-deny" .ci/need cargo-deny; \
 	$(TIMED) "cargo deny" .ci/deny
+
+check-build: ## the other part: clippy and rustdoc
+	@$(TELL_TIMES); \
+	.ci/need cargo cc; \
+	$(TIMED) "cargo clippy" cargo clippy --locked --workspace --all-targets --all-features --keep-going -- -D warnings; \
+	RUSTDOCFLAGS="-D warnings" $(TIMED) "cargo doc" cargo doc --locked --workspace --all-features --no-deps
 
 # `make check` goes on if it cannot fetch RustSec's database. This fails then.
 advisories: ## checks both lock files against RustSec's advisories of today (needs the network)
@@ -60,6 +70,21 @@ test-slow: ## all other tests that need no cluster: 389 DS, Samba, real clients,
 	$(TIMED) "build the earlier releases" tests/build-release.sh; \
 	$(TIMED) "run tests" .ci/test slow
 
+test-charts: ## the tests of the Helm charts that need no cluster (Go 1.21, or micromamba)
+	@.ci/need cargo cc
+	@tests/cluster/build.sh helm helm3
+	@BINDPROXY_E2E_LACKS="cluster injection" $(SUITE) charts --features kubernetes -- $(ARGS)
+
+CHECKS ?= e2e-full simulation exhaustive directories guides
+release-check: ## all that is too long for CI, also after a failure, and a table: hours (CHECKS="simulation guides" for some; needs root)
+	@$(TELL_TIMES); \
+	status=0; \
+	for check in $(CHECKS); do \
+	  $(TIMED) "make $$check" $(MAKE) $$check </dev/null || status=1; \
+	done; \
+	printf '\nThe results at %s:' "$$(git describe --always --dirty --exclude='*')"; \
+	exit $$status
+
 # The tests run the same seeds every time, so that they fail for a change and not for luck. These are others on every day.
 simulation: ## the simulations with seeds of the day: SEEDS=100000 of them, or those from FROM=20270115000000 on
 	@.ci/need cargo cc
@@ -69,7 +94,7 @@ simulation: ## the simulations with seeds of the day: SEEDS=100000 of them, or t
 
 exhaustive: ## the promises of the soft lockout in every order of steps, at each kind of directory and thresholds from 2 to 5
 	@.ci/need cargo cc
-	@BINDPROXY_EXHAUSTIVE_LARGE=1 cargo test --locked --release --package bindproxy-core --lib exhaustive -- --nocapture
+	@BINDPROXY_EXHAUSTIVE_LARGE=1 cargo test --locked --release --package bindproxy-core --lib exhaustive -- --nocapture --include-ignored
 
 mutants: ## changes each rule of the decision, and fails if no test notices (ITERATE=1: only those that were missed)
 	@.ci/need cargo cc cargo-mutants
@@ -81,13 +106,12 @@ differential: ## odd but legal LDAP, directly and through the proxy, must be ans
 	@$(TELL_TIMES); \
 	.ci/need cargo cc; \
 	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES); \
-	$(TIMED) "build" cargo build --locked --package bindproxy --bins; \
 	export BINDPROXY_DIFFERENTIAL_SEED=$(or $(SEED),$$RANDOM$$RANDOM); \
 	$(if $(STEPS)$(SEED),,export BINDPROXY_DIFFERENTIAL_STEPS=20000;) $(if $(STEPS),export BINDPROXY_DIFFERENTIAL_STEPS=$(STEPS);) \
 	export BINDPROXY_DIFFERENTIAL_MINUTES=$(MINUTES) BINDPROXY_DIFFERENTIAL_SHARING=$(SHARING); \
 	status=0; \
 	for directory in $(DIRECTORY); do \
-	  $(TIMED) "$$directory" cargo test --locked --package bindproxy-tests --test $$directory differential -- --nocapture || status=1; \
+	  $(TIMED) "$$directory" $(SUITE) $$directory differential -- --nocapture || status=1; \
 	done; \
 	exit $$status
 
@@ -97,40 +121,35 @@ stories: ## owners, stale devices and guessers at five directories: the promises
 	.ci/need cargo cc; \
 	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES); \
 	$(if $(findstring opendj,$(DIRECTORY)),.ci/packages tests/directories/packages.txt; tests/directories/install.sh opendj;) \
-	$(TIMED) "build" cargo build --locked --package bindproxy --bins; \
 	export BINDPROXY_STORIES_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_STORIES_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)); \
-	$(TIMED) "stories" cargo test --locked --package bindproxy-tests --test stories -- --nocapture --test-threads 9 \
+	$(TIMED) "stories" $(SUITE) stories -- --nocapture --test-threads 9 \
 	  $(if $(filter file,$(origin DIRECTORY)),seeded::,--include-ignored $(addprefix seeded::,$(DIRECTORY)))
 
 sick: ## one of two or three real servers gets sick, and all clients must be served again (MINUTES=5, SEED=7 DIRECTORY=openldap)
 	@.ci/need cargo cc
 	@.ci/packages $(ALL_PACKAGES)
-	@cargo build --locked --package bindproxy --bins
 	@BINDPROXY_SICK_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_SICK_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)) \
-	  cargo test --locked --package bindproxy-tests --test sick -- --nocapture \
+	  $(SUITE) sick -- --nocapture \
 	  $(if $(filter file,$(origin DIRECTORY)),seeded::,$(addprefix seeded::,$(DIRECTORY)))
 
 ordinary: ## real servers pause and restart, and what succeeds directly must succeed through the proxy (MINUTES=5, SEED=7)
 	@.ci/need cargo cc
 	@.ci/packages $(ALL_PACKAGES)
-	@cargo build --locked --package bindproxy --bins
 	@BINDPROXY_SICK_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_SICK_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)) \
-	  cargo test --locked --package bindproxy-tests --test sick -- --nocapture ordinary::
+	  $(SUITE) sick -- --nocapture ordinary::
 
 outage: ## 1,000 clients log in while all servers are silent for two minutes: sockets, memory and the time to recover
 	@.ci/need cargo cc
 	@.ci/packages $(ALL_PACKAGES)
-	@cargo build --locked --package bindproxy --bins
-	@cargo test --locked --package bindproxy-tests --test sick -- --nocapture --ignored outage::
+	@$(SUITE) sick -- --nocapture --ignored outage::
 
 sick-table: ## what clients suffer from each way to fail, and on ordinary days, beside haproxy; and real programs, beside direct twins (needs root)
 	@.ci/need cargo cc
 	@.ci/packages $(ALL_PACKAGES) tests/packages-failover.txt
-	@cargo build --locked --package bindproxy --bins
-	@cargo test --locked --package bindproxy-tests --test clients -- --nocapture --ignored beside_their_twins
-	@cargo test --locked --package bindproxy-tests --test sick -- --nocapture --test-threads 1 --ignored beside_haproxy
+	@$(SUITE) clients -- --nocapture --ignored beside_their_twins
+	@$(SUITE) sick -- --nocapture --test-threads 1 --ignored beside_haproxy
 
-# Only the proxy is optimised. With --workspace the test's dependencies are those of `make test`, and are not built again.
+# Only the proxy is optimised.
 # grep drops what the harness prints while a proxy is starting.
 large-site: ## 100,000 accounts, three members and 10,000 stale phones: the help desk must be told the truth, and what it costs (ACCOUNTS=5000, KEEP=1 leaves it up)
 	@.ci/need cargo cc
@@ -138,30 +157,27 @@ large-site: ## 100,000 accounts, three members and 10,000 stale phones: the help
 	@$(if $(BINDPROXY_BIN),,cargo build --locked --release --package bindproxy --bins)
 	@BINDPROXY_BIN=$(abspath $(or $(BINDPROXY_BIN),target/release/bindproxy)) \
 	  BINDPROXY_LARGE_SITE_ACCOUNTS=$(ACCOUNTS) BINDPROXY_LARGE_SITE_KEEP=$(KEEP) \
-	  cargo test --locked --workspace --test large_site -- --nocapture --test-threads 1 --ignored $(ARGS) | \
+	  $(SUITE) large_site -- --nocapture --test-threads 1 --ignored $(ARGS) | \
 	  grep --line-buffered -v '^no HTTP answer.*Connection refused'
 
 SERVERS ?= opendj apacheds glauth
-# With --workspace the dependencies have the same features as in `make test`, and are not built again.
 directories: ## Alice's story and 2,000 logins at real OpenDJ, ApacheDS and GLAuth, and all protections at OpenDJ, beside the direct path (MINUTES=10, SERVERS=glauth)
 	@.ci/need cargo cc
 	@.ci/packages tests/directories/packages.txt
 	@tests/directories/install.sh $(SERVERS)
-	@$(if $(BINDPROXY_BIN),,cargo build --locked --workspace --bin bindproxy --test other_directories)
 	@BINDPROXY_DIRECTORIES_MINUTES=$(MINUTES) \
-	  cargo test --locked --workspace --test other_directories -- --nocapture --test-threads 1 --ignored $(addsuffix ::,$(SERVERS))
+	  $(SUITE) other_directories -- --nocapture --test-threads 1 --ignored $(addsuffix ::,$(SERVERS))
 
-# With a test among the targets, the libraries have the features that they have in `make test`, and are not built again.
 guides: ## runs the commands of both going-live guides for hosts, at real Samba, slapd, Apache and Dovecot (GUIDES=openldap; needs root)
 	@$(if $(BINDPROXY_BIN),,.ci/need cargo cc)
 	@.ci/packages tests/guides/packages.txt
-	@$(if $(BINDPROXY_BIN),,cargo build --locked --workspace --bin bindproxy --test directory)
+	@$(if $(BINDPROXY_BIN),,$(BUILD) --bin bindproxy)
 	@tests/guides/run.sh $(GUIDES)
 
 # By way of target/, so that a fault leaves the committed files as they are.
 generate: ## refreshes what is made of the types: the schema, the CRD in both charts, docs/configuration.md and docs/reference.md
 	@.ci/need cargo cc
-	@cargo build --locked --package bindproxy --package bindproxy-operator
+	@$(BUILD) --bin bindproxy --bin bindproxy-operator
 	@mkdir -p target/generate
 	@target/debug/bindproxy schema > target/generate/bindproxy.schema.json
 	@target/debug/bindproxy schema --reference > target/generate/configuration.md
@@ -172,7 +188,6 @@ generate: ## refreshes what is made of the types: the schema, the CRD in both ch
 	@cp target/generate/{configuration,reference}.md docs/
 
 # Whoever has a cluster gives its KUBECONFIG and needs nothing of Kubernetes built but the command line tools.
-# With --workspace the dependencies have the same features as in `make test`, and are not built again.
 e2e: ## every test that needs a cluster: on that of KUBECONFIG, else on one that is started here (KEEP=1 leaves it up; KUBERNETES=1.33.4; ARGS)
 	@rm -f target/ci/$@.phases; mkdir -p target/ci; \
 	down=; \
@@ -185,8 +200,8 @@ e2e: ## every test that needs a cluster: on that of KUBECONFIG, else on one that
 	  $(TIMED) "earlier releases" tests/build-release.sh; \
 	  $(TIMED) "previous operator" tests/build-release.sh --operator; \
 	fi; \
-	$(TIMED) "build the plugin and the tests" \
-	  cargo build --locked --workspace --features kubernetes --bin kubectl-bindproxy --test charts --test kubernetes; \
+	$(TIMED) "build the programs and the tests" \
+	  $(BUILD) --features kubernetes --bin bindproxy --bin kubectl-bindproxy --test charts --test kubernetes; \
 	if [ -z "$${KUBECONFIG:-}" ]; then \
 	  tests/cluster/up.sh --is-up || down=$(if $(KEEP),,yes); \
 	  $(TIMED) "cluster up" tests/cluster/up.sh --nodes 2; \
