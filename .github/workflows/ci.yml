@@ -41,7 +41,7 @@ jobs:
         name: Packages that the checkout and Rust need
         run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl gcc git libc6-dev make
       - &checkout
-        uses: actions/checkout@v4
+        uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           # The tests read and build the earlier releases.
           fetch-depth: 0
@@ -51,7 +51,7 @@ jobs:
           curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal --default-toolchain none
           echo "$HOME/.cargo/bin" >> "$GITHUB_PATH"
       - &cache
-        uses: actions/cache@v4
+        uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
           path: |
             ~/.cargo/registry
@@ -68,15 +68,51 @@ jobs:
       # Samba keeps NT ACLs in security.* attributes (SYS_ADMIN); the suite of the cluster makes network namespaces,
       # which `ip netns` mounts (NET_ADMIN, and no AppArmor profile that forbids mounting).
       options: --cap-add SYS_ADMIN --cap-add NET_ADMIN --security-opt apparmor=unconfined --ulimit nofile=20000:20000
-    timeout-minutes: 45
+    # Without its caches, it builds every library and all earlier releases.
+    timeout-minutes: 120
     steps:
       - *packages
       - *checkout
       - *rust
       - *cache
-      - run: make test
+      - name: The programs of the earlier releases
+        uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          path: ~/.cache/bindproxy/releases
+          key: releases-${{ hashFiles('tests/releases', 'tests/build-release.sh') }}
+          restore-keys: releases-
+      - name: The compiled libraries
+        uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          path: ~/.cache/bindproxy/libraries
+          key: libraries-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml') }}
+      - run: .ci/libraries restore
+      - run: ulimit -Sn 1024 && make test
       - run: make test-slow
       - run: make demo ONCE=1
+      - run: .ci/libraries keep
+
+  test-charts:
+    if: *each-change
+    runs-on: ubuntu-latest
+    container: debian:12
+    timeout-minutes: 60
+    steps:
+      - *packages
+      - *checkout
+      - *rust
+      - *cache
+      - &go
+        uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
+        with:
+          go-version-file: tests/cluster/modules/kubernetes/go.mod
+          cache: false
+      - name: Both Helms
+        uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          path: ~/.cache/bindproxy/tools
+          key: helm-${{ hashFiles('tests/cluster/modules/helm*/go.sum', 'tests/cluster/build.sh') }}
+      - run: make test-charts
 
   # Linux is the platform, but the first command of the README must work on a Mac too.
   demo:
@@ -128,10 +164,7 @@ jobs:
         run: apt-get install -y --no-install-recommends kmod && modprobe --all br_netfilter overlay
       - *checkout
       - *rust
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: tests/cluster/modules/kubernetes/go.mod
-          cache: false
+      - *go
       - run: make e2e-full IMAGE_LIMIT_MB=30
 
   guides:
@@ -243,7 +276,7 @@ jobs:
             awk -v shard="$SHARD" -v shards="$SHARDS" 'NR % shards != shard' > target/mutants.out/previously_caught.txt
       - run: make mutants ITERATE=1
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: mutants-${{ matrix.shard }}
           path: target/mutants.out
