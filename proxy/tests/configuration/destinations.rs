@@ -179,7 +179,11 @@ mod slow {
         fs::set_permissions(site.folder.path(), Permissions::from_mode(0o755)).unwrap();
         fs::set_permissions(site.folder.path().join(".config"), Permissions::from_mode(0o700)).unwrap();
         let mut command = environment::isolated(program);
-        command.args(["flush", "--all"]).env_remove("SUDO_UID").env("HOME", site.folder.path()).current_dir(site.folder.path());
+        command
+            .args(["flush", "--all"])
+            .env_remove("SUDO_UID")
+            .env("HOME", site.folder.path())
+            .current_dir(site.folder.path());
         site.assert_used(command.uid(OTHER_USER));
     }
 }

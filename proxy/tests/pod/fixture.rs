@@ -7,8 +7,8 @@ use std::process::Command;
 use bindproxy::config;
 use bindproxy::server::Server;
 use bindproxy_status::PodStatus;
-use bindproxy_testkit::environment;
 use bindproxy_testkit::certificates::{self, Signer};
+use bindproxy_testkit::environment;
 use bindproxy_testkit::scrape::get;
 use bindproxy_testkit::scratch::Scratch;
 
