@@ -30,6 +30,14 @@ impl Coordinator for ReaderAccountCoordinator {
             }
         })
     }
+
+    fn time_since_flush(&self, name: &str) -> Option<Duration> {
+        let Self(gate) = self;
+        let now = gate.time().now();
+        // A flush is dated a moment ahead. The failure of an attempt before then would not stop the other members.
+        let flushed_at = gate.cache().last_flush_of(name.as_bytes()).filter(|at| *at < now)?;
+        Some(now.since(flushed_at))
+    }
 }
 
 fn report(gate: Arc<Gate>, mut lease: Attempt, name: String, password: Zeroizing<Vec<u8>>) -> Report {

@@ -175,8 +175,8 @@ impl Kind {
     /// Returns true if a server that refuses the reader account, while another accepts it, is taken for an empty replica.
     pub fn hides_missing_accounts(self) -> bool {
         match self {
-            Self::DirectoryServer389 | Self::FreeIpa => true,
-            Self::OpenLdap | Self::ActiveDirectory | Self::OpenDj => false,
+            Self::DirectoryServer389 | Self::FreeIpa | Self::OpenDj => true,
+            Self::OpenLdap | Self::ActiveDirectory => false,
         }
     }
 }

@@ -73,6 +73,16 @@ impl<W> BindCache<W> {
         }
     }
 
+    /// Returns the last flush of this name, or of another name of its account. A write does not count, because a stranger
+    /// can forge its success.
+    pub fn last_flush_of(&self, name: &[u8]) -> Option<Tick> {
+        let name = self.hasher().name_key(name);
+        let records = self.records.read();
+        let own = records.get(RecordKey::Name(name));
+        let linked = records.of_name(name).map(|(_, record)| record);
+        own.into_iter().chain(linked).filter_map(|record| record.failures_forgotten_at()).max()
+    }
+
     /// Ends one failure at all members. It keeps its level, and the other failures of its name stay.
     #[must_use = "effects must be published"]
     pub(super) fn withdraw(&self, failure: FailureFact, now: Tick) -> Option<StoreEffect> {

@@ -51,7 +51,7 @@ enum Answer {
     Accepted,
     Uncounted(Refusal),
     MayHaveCounted(Refusal, Group),
-    /// It may have counted, but another attempt is safe by now.
+    /// It may have counted, but another attempt is safe by now, or an administrator has asked for it.
     Ended(Refusal),
 }
 
@@ -116,6 +116,18 @@ impl Attempts {
             *answer = answer.counted_in(group).map_or(*answer, Answer::Ended);
         }
         self.retries[group as usize] += 1;
+    }
+
+    /// Allows another attempt after the refusals that came before a flush of the account's name, `age` ago. The
+    /// administrator says by it that the cause was at the directory, and is gone.
+    pub(super) fn note_flush(&mut self, age: Duration, now: ProcessTick) {
+        for (answer, at) in self.last.values_mut() {
+            if let Answer::MayHaveCounted(refusal, _) = *answer
+                && now.since(*at) > age
+            {
+                *answer = Answer::Ended(refusal);
+            }
+        }
     }
 
     /// Returns true if this very server has refused the password, for a directory such as 389 DS that answers a missing

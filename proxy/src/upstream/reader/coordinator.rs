@@ -11,6 +11,9 @@ pub type Asked<'a> = Pin<Box<dyn Future<Output = Result<Report, Refused>> + Send
 pub trait Coordinator: Send + Sync {
     /// Waits up to `limit` until no other member makes this attempt. `attempt` is the password, or is made of it.
     fn ask<'a>(&'a self, name: &'a str, attempt: &'a [u8], limit: Duration) -> Asked<'a>;
+
+    /// Returns how long ago an administrator has last flushed this name, at any member.
+    fn time_since_flush(&self, name: &str) -> Option<Duration>;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -143,6 +143,9 @@ impl Reader {
             return Ok(());
         }
         let (server, group) = (server_key(connection), self.group_of(&connection.target.name));
+        if let Some(age) = self.coordinator.get().and_then(|it| it.time_since_flush(&login.account.name)) {
+            login.attempts.lock().note_flush(age, login.clock.now());
+        }
         let (lease, report) = self.acquire_lease(login, &server, group, deadline).await?.unzip();
         let sent_at = login.clock.now();
         self.send_login(connection, login, group, report.flatten(), deadline).await?;
@@ -271,12 +274,13 @@ impl Reader {
         let kind = root.entries.first().map_or_else(|| self.kind_of_any_server(), policy_discovery::kind);
         let search = Search::of_entry(name, &["1.1"]);
         match kind {
-            Some(Kind::ActiveDirectory | Kind::OpenDj) | None => Ok(false),
+            Some(Kind::ActiveDirectory) | None => Ok(false),
             Some(Kind::DirectoryServer389 | Kind::FreeIpa) => {
                 Ok(self.search(connection, search, deadline).await?.code == code::NO_SUCH_OBJECT)
             }
-            // slapd also denies an entry that it hides, but it sends the policy control for every entry that it has.
-            Some(Kind::OpenLdap) => {
+            // These also deny an entry that they hide, but they send the policy control for every entry that they have.
+            // While OpenDJ rebuilds its indexes, it has none, and answers every bind with a bare 49.
+            Some(Kind::OpenLdap | Kind::OpenDj) => {
                 let code = self.search(connection, search, deadline).await?.code;
                 let lacks_control = self.asks_for_policy && verdict.is_some_and(|it| !it.has_password_policy_control());
                 Ok(lacks_control && matches!(code, code::NO_SUCH_OBJECT | code::UNWILLING_TO_PERFORM))

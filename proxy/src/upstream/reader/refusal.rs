@@ -138,7 +138,13 @@ impl fmt::Display for Refusal {
             Reason::Other => ("it gives no known reason", "read the directory's log"),
         };
         let code = self.code;
-        let then = if self.may_count() { ", until then it is not tried again unless that cannot lock it" } else { "" };
-        write!(f, "the directory refuses directory.bindDN with result {code}: {cause}; {remedy}{then}")
+        write!(f, "the directory refuses directory.bindDN with result {code}: {cause}; {remedy}")?;
+        if self.may_count() {
+            f.write_str(
+                ", until then it is not tried again unless that cannot lock it; if the cause was at the directory, run \
+                 `bindproxy flush` with that name for one more attempt",
+            )?;
+        }
+        Ok(())
     }
 }
