@@ -91,6 +91,15 @@ impl Kind {
         }
     }
 
+    /// Returns true if a failure that the answering server does not show right afterwards was not counted. Others count
+    /// a moment later, or at their provider.
+    pub(crate) fn counts_before_answering(self) -> bool {
+        match self {
+            Self::ActiveDirectory | Self::OpenDj => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => false,
+        }
+    }
+
     /// Returns true if an entry has the time of each failure, and loses them all at an unlock.
     pub(crate) fn lists_failures(self) -> bool {
         match self {

@@ -228,13 +228,14 @@ impl<D: Driver> FlowContext<'_, D> {
 /// Returns the account's failure count including this failure, or 0 if the directory is known not to have counted it.
 ///
 /// Active Directory does not count a recent former password, so the phone's old one must not use up Alice's budget
-/// there. And if a change has cleared the counter between the two reads, the earlier failures are gone, and this one is
-/// at most the first.
+/// there. OpenDJ counts nothing for an account that its policy exempts, so five guesses within a second must not look
+/// like a lock that was prevented. And if a change has cleared the counter between the two reads, the earlier failures
+/// are gone, and this one is at most the first.
 fn failure_count_after(sent: &Forwarded, refused: Option<Refused<'_>>) -> u32 {
     let was_cleared = |it: Refused<'_>| it.has_changed_meanwhile() && !it.after.directory.keeps_failures_after_change();
     let own_count = sent.spent.filter(|_| !refused.is_some_and(was_cleared)).unwrap_or(0).saturating_add(1);
     let Some((refused, counter)) = refused.and_then(|it| Some((it, it.after.failures?))) else { return own_count };
-    if refused.after.directory.spares_former_password() && !refused.was_counted() { 0 } else { own_count.max(counter) }
+    if refused.after.directory.counts_before_answering() && !refused.was_counted() { 0 } else { own_count.max(counter) }
 }
 
 /// Returns for how long a failure holds under the account's other names. `tied_to` is the password version that the
