@@ -78,8 +78,7 @@ pub fn advice(kind: Kind, grantee: &Grantee) -> String {
         }
         Kind::DirectoryServer389 => format!("add this to the entry above the accounts: aci: {rule}"),
         Kind::OpenDj => format!(
-            "with thousands of accounts, {OPENDJ_LIMITS}; to show all accounts but those with pass-through \
-             authentication, add this to the entry above them: aci: {rule}"
+            "with thousands of accounts, {OPENDJ_LIMITS}; to show the accounts, add this to their suffix: aci: {rule}"
         ),
         Kind::FreeIpa if reader.is_empty() => format!("FreeIPA {NEEDS_LOGIN}"),
         Kind::ActiveDirectory if reader.is_empty() => format!("Active Directory {NEEDS_LOGIN}"),

@@ -141,6 +141,15 @@ impl Kind {
         }
     }
 
+    /// Returns true if an account can pass its binds on to another directory, and then shows no state whatever the reader
+    /// account may read.
+    pub fn passes_binds_through(self) -> bool {
+        match self {
+            Self::OpenDj => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
+        }
+    }
+
     /// Returns true if a client may bind with a name that is no DN, as in `CORP\alice`.
     pub(crate) fn takes_login_names(self) -> bool {
         match self {

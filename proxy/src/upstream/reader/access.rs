@@ -36,6 +36,11 @@ pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLoc
                 message: (!remarks.is_empty()).then(|| remarks.join("; also, ")),
             }
         }
+        // Other accounts can be read, so the access rule is there.
+        (Ok(()), Some(gap @ UnprotectedReason::Unreadable)) if kind.passes_binds_through() => no_rights(format!(
+            "{gap}; if it has pass-through authentication, no access rule helps, and guesses can lock it at the other \
+             directory; otherwise put the reader account's rule on the suffix"
+        )),
         (Ok(()), Some(gap)) => no_rights(format!("{gap}; {}", grant::advice(kind, reader))),
     }
 }
