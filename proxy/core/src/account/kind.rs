@@ -124,6 +124,14 @@ impl Kind {
         }
     }
 
+    /// Returns true if an account that has been idle for too long is answered as locked, although its entry shows no lock.
+    pub(crate) fn locks_idle_accounts(self) -> bool {
+        match self {
+            Self::OpenDj => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
+        }
+    }
+
     /// Returns true if a disabled or expired account gets the same answer for every password, and the wrong ones count.
     pub(crate) fn counts_while_barred(self) -> bool {
         match self {

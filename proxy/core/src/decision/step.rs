@@ -194,6 +194,8 @@ pub struct BindOutcome {
     pub would_be_refused: Option<bool>,
     /// True if the account was open before the bind, and is locked now.
     pub has_locked: bool,
+    /// True if the directory has answered "locked" for an account that has been idle for too long.
+    pub is_idle_lock: bool,
     /// True if the password is taken for one of the wrong ones that have locked the account, whatever the answer means.
     pub has_helped_to_lock: bool,
     /// The time that the directory has written for the failure, if the reads around it came from one server.
@@ -209,6 +211,7 @@ impl BindOutcome {
             retention: Retention::Nothing,
             would_be_refused,
             has_locked: false,
+            is_idle_lock: false,
             has_helped_to_lock: false,
             clock_sample: None,
             unprotected: None,

@@ -24,7 +24,9 @@ pub enum Obstacle {
     PasswordExpired,
     MustChangePassword,
     NotNowOrHere,
-    /// One that only a later release knows.
+    /// The account has not been used for too long. No read shows that.
+    Idle,
+    /// One that only a later release knows, or an answer without a known reason.
     #[serde(other)]
     Unknown,
 }
@@ -37,6 +39,8 @@ pub struct BlockedBind {
     pub source: Source,
     pub obstacle: Obstacle,
     pub at: Tick,
+    /// The last refusal that has proved the password right, as `data 532` does. The store has it as a login.
+    pub right_password_at: Option<Tick>,
 }
 
 /// The last one of each name and source.
@@ -56,7 +60,14 @@ impl BlockedBinds {
             self.0.retain(|_, bind| bind.at > median);
         }
         let name = name[..name.len().min(MAX_NAME)].into();
-        self.0.insert((key, source), BlockedBind { key, name, source, obstacle, at: now });
+        self.0.insert((key, source), BlockedBind { key, name, source, obstacle, at: now, right_password_at: None });
+    }
+
+    /// Notes that the last refusal of this name and source has proved the password right.
+    pub fn note_right_password(&mut self, key: NameKey, name: &[u8], source: Source, now: Tick) {
+        let obstacle = self.0.get(&(key, source)).map_or(Obstacle::Unknown, |known| known.obstacle);
+        self.record(key, name, source, obstacle, now);
+        self.0.entry((key, source)).and_modify(|known| known.right_password_at = Some(now));
     }
 
     /// Drops those that are older than a day.

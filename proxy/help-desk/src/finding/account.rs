@@ -83,6 +83,11 @@ impl Account {
         has(false) && !has(true)
     }
 
+    /// Returns true if every server was read, and would show a lock.
+    pub(super) fn shows_locks(&self) -> bool {
+        matches!(self, Self::Read { reports, unread } if unread.is_empty() && reports.iter().all(|it| !it.lock_hidden))
+    }
+
     pub(super) fn has_one_server(&self) -> bool {
         matches!(self, Self::Read { reports, unread } if reports.len() + unread.len() == 1)
     }

@@ -23,7 +23,7 @@ pub struct Diagnosis<'a> {
     /// Set if failures seem to have come another way.
     pub(super) external: Option<ExternalFailures<'a>>,
     pub(super) may_lack_repeats: bool,
-    /// Set only if no server has shown the account.
+    /// Set only if no read of the account knows better.
     pub(super) last_answer: Option<LastAnswer>,
 }
 
@@ -138,12 +138,17 @@ impl<'a> Diagnosis<'a> {
         Self { may_lack_repeats: true, ..self }
     }
 
-    /// Adds what the directory has answered to a bind since the last login. A read of the account knows better.
+    /// Adds what the directory has answered to a bind since the last login, unless a read of the account knows better.
     #[must_use]
     pub fn after_answer(self, obstacle: Obstacle, age: Duration) -> Self {
-        match self.case {
-            Case::Unknown(unknown, _) if unknown.lacks_account() => {
-                Self { last_answer: LastAnswer::of(obstacle, age), ..self }
+        let last_answer = LastAnswer::of(obstacle, age);
+        match &self.case {
+            Case::Unknown(unknown, _) if unknown.lacks_account() => Self { last_answer, ..self },
+            // The read shows that Alice may log in only at some hosts, but not whether the proxy's is among them.
+            Case::Unknown(..) if obstacle != Obstacle::Locked => Self { last_answer, ..self },
+            Case::Open(_) if obstacle == Obstacle::Idle => {
+                let unsure = Unknown::Unsure("the entry does not show whether that is still so");
+                Self { case: Case::Unknown(unsure, self.failed.seen()), last_answer, ..self }
             }
             _ => self,
         }
@@ -175,7 +180,12 @@ impl<'a> Diagnosis<'a> {
 
     /// Returns true if the right password would not get in without the proxy either. That comes before a stop.
     pub(super) fn is_refused_by_directory(&self) -> bool {
-        matches!(self.case, Case::Locked(..) | Case::Barred(_) | Case::Missing | Case::Down)
+        match self.case {
+            Case::Locked(..) | Case::Barred(_) | Case::Missing | Case::Down => true,
+            Case::Open(_) | Case::Unknown(..) | Case::HeldBack { .. } | Case::StaleHeldBack(_) | Case::SprayRefused => {
+                false
+            }
+        }
     }
 
     pub fn finding(&self) -> Finding {

@@ -1,4 +1,4 @@
-//! Puts into words what the directory has answered about an account that cannot be read. It may have changed since.
+//! Puts into words what the directory has answered about an account, where no read tells. It may have changed since.
 
 use std::time::Duration;
 
@@ -30,6 +30,9 @@ impl LastAnswer {
                 "the account could not log in at that time or from that host",
                 "look at its logon hours and workstations in the directory",
             ),
+            Obstacle::Idle => {
+                ("the account had not been used for too long", "set its time of the last login to now in the directory")
+            }
             Obstacle::Stopped | Obstacle::Unknown => return None,
         };
         Some(Self { age, said, remedy })

@@ -172,7 +172,10 @@ impl Diagnosis<'_> {
             }
             Case::Open(Seen::Nothing(_)) if self.external.is_some() => Vec::new(),
             Case::Open(seen) => about(seen, who),
-            Case::Unknown(_, seen) => match (self.last_answer, seen) {
+            Case::Unknown(unknown, seen) => match (self.last_answer, seen) {
+                (None, _) if matches!(unknown, Unknown::Unsure(_)) && self.account.shows_locks() => {
+                    [one("Look at the account in the directory. It is not locked."), about(seen, who)].concat()
+                }
                 (None, _) => {
                     [one("Look at the account in the directory, and unlock it if it is locked."), about(seen, who)]
                         .concat()
@@ -220,7 +223,7 @@ impl Diagnosis<'_> {
             }
             Case::Locked(_, Cause::Guesses) => vec![
                 format!("Ask {who}. If it was somebody else, tell security before you unlock."),
-                "Unlock the account or reset the password in the directory.".to_owned(),
+                "Unlock the account in the directory. If the password is forgotten, reset it too.".to_owned(),
             ],
             Case::Locked(..) => Vec::new(),
             Case::Barred(Bar::MustChangePassword) => one("Until then the directory refuses everything else."),

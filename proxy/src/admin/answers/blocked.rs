@@ -2,6 +2,7 @@
 
 use bindproxy_core::stats::obstacles::{BlockedBind, Obstacle};
 use bindproxy_core::store::{ApplicationId, ShortHash};
+use bindproxy_core::time::Tick;
 use bindproxy_help_desk::api::{Offender, SourceKey};
 use serde::{Deserialize, Serialize};
 
@@ -21,19 +22,23 @@ pub(super) struct Blocked {
     application: Option<ApplicationId>,
     pub(super) obstacle: Obstacle,
     pub(super) milliseconds_ago: u64,
+    /// By the cluster's time. Releases up to 0.6.0 do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) right_password_at: Option<Tick>,
 }
 
 /// Returns the latest of those that are wanted.
 pub(super) fn list(gate: &Gate, is_wanted: impl Fn(&BlockedBind) -> bool) -> Vec<Blocked> {
     let now = gate.time().now();
     let latest = gate.blocked_binds().into_iter().filter(is_wanted).take(MAX_LISTED);
-    let listed = latest.map(|BlockedBind { key, name, source, obstacle, at }| Blocked {
+    let listed = latest.map(|BlockedBind { key, name, source, obstacle, at, right_password_at }| Blocked {
         short_hash: key.short(),
         name: String::from_utf8_lossy(&name).into_owned(),
         source: source.to_string(),
         application: source.application(),
         obstacle,
         milliseconds_ago: milliseconds(now.since(at)),
+        right_password_at,
     });
     listed.collect()
 }

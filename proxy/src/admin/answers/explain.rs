@@ -53,7 +53,7 @@ impl Api {
         let sought = [self.sought(&names, accounts::id(&asked))];
         let keys = &sought[0].keys;
         let now = self.shared.gate.time().now();
-        let cached = self.cached(NameQuery::Keys(keys));
+        let cached = self.shared.gate.cache().explain(NameQuery::Keys(keys), now);
         let mut last_login = cached.as_ref().and_then(|cached| cached.last_good);
         let lost_login = last_login.take_if(|age| self.shared.gate.has_lost_login(&names, *age));
         let query = Query::Explain { keys: keys.iter().map(|key| Hex(key.0)).collect() };
@@ -62,7 +62,7 @@ impl Api {
             self.records(&sought),
             self.spray_refusal(keys)
         );
-        let Recorded { mut devices, coverage, has_overflowed, last_obstacle } =
+        let Recorded { mut devices, coverage, has_overflowed, last_obstacle, right_password_at } =
             records.pop().ok_or(Unresolved::Nobody { similar: Vec::new() })?;
         self.describe(&mut devices).await;
         for device in &mut devices {
@@ -108,8 +108,10 @@ impl Api {
         if has_overflowed && shadow_listeners(&self.settings.load().config).next().is_some() {
             diagnosis = diagnosis.with_lost_repeats();
         }
+        let got_in = merge_explain::last_login(&answers.views, right_password_at);
+        merged.last_login_seconds_ago = got_in.map(|age| age.as_secs());
         if let Some((obstacle, age)) = last_obstacle
-            && merge_explain::last_login(&answers.views).is_none_or(|login| age < login)
+            && got_in.is_none_or(|login| age < login)
         {
             diagnosis = diagnosis.after_answer(obstacle, age);
         }
@@ -130,6 +132,7 @@ impl Api {
 
     async fn explain_short(&self, short: ShortHash) -> Result<Explanation, Unresolved> {
         let found = self.look_up(Wanted { names: vec![short.0], ..Wanted::default() }).await;
+        let right_password_at = found.right_password_at(&[short.0]);
         let hash = short.to_string();
         let mut devices: Vec<Offender> = found.devices.into_iter().filter(|device| device.short_hash == hash).collect();
         // The name of a device may be cut or escaped, and is then another one.
@@ -148,7 +151,7 @@ impl Api {
             return self.explain_subject(subject).await;
         }
         let now = self.shared.gate.time().now();
-        let cached = self.cached(NameQuery::Short(short.0));
+        let cached = self.shared.gate.cache().explain(NameQuery::Short(short.0), now);
         let query = match &cached {
             // Ask for the full key: a short hash does not find everything that the other members know about the name.
             Some(cached) => Query::Explain { keys: vec![Hex(cached.name.0)] },
@@ -162,6 +165,8 @@ impl Api {
         let name = devices.first().map_or(&hash, |device| &device.name).clone();
         let mut merged =
             merge_explain::merged(&hash, short.0, &answers, now, |cached| self.next_try(cached, &[], None));
+        merged.last_login_seconds_ago =
+            merge_explain::last_login(&answers.views, right_password_at).map(|age| age.as_secs());
         // Without the name, the account cannot be read, and the soft lockout may be at work unseen.
         let holds_back_new = self.settings.load().config.soft_lockout.is_some();
         merged.next =

@@ -38,6 +38,9 @@ pub(super) struct View {
     /// Repeated logins are not gossiped, so the members differ. Releases up to 0.5.0 do not send it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last_login_milliseconds_ago: Option<u64>,
+    /// The same by the cluster's time, to be compared with a refusal at another member. Releases up to 0.6.0 do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    last_login_at: Option<Tick>,
 }
 
 /// One remembered failed bind in a member's view.
@@ -77,6 +80,7 @@ impl View {
         Self {
             known_good: last_good.is_some(),
             last_login_milliseconds_ago: last_good.map(query::milliseconds),
+            last_login_at: last_good.map(|age| Tick(now.0.saturating_sub(query::milliseconds(age)))),
             in_flight: *in_flight > 0,
             entries,
             truncated,
@@ -193,7 +197,6 @@ pub(super) fn merged(
         name: name.to_owned(),
         short_hash: ShortHash(short).to_string(),
         known_good: views.iter().any(|(_, view)| view.known_good),
-        last_login_seconds_ago: last_login(views).map(|age| age.as_secs()),
         in_flight: views.iter().any(|(_, view)| view.in_flight),
         entries,
         truncated,
@@ -205,8 +208,13 @@ pub(super) fn merged(
 }
 
 /// Returns the time since the last login at any member.
-pub(super) fn last_login(views: &[(String, View)]) -> Option<Duration> {
-    views.iter().filter_map(|(_, view)| view.last_login_milliseconds_ago).min().map(Duration::from_millis)
+///
+/// A domain refuses Alice's expired password in words that prove it right, at `right_password_at`. The store has that as
+/// her last login, although she has not got in, and no longer knows the one before.
+pub(super) fn last_login(views: &[(String, View)], right_password_at: Option<Tick>) -> Option<Duration> {
+    let has_got_in = |view: &&View| right_password_at.is_none() || view.last_login_at > right_password_at;
+    let views = views.iter().map(|(_, view)| view).filter(has_got_in);
+    views.filter_map(|view| view.last_login_milliseconds_ago).min().map(Duration::from_millis)
 }
 
 /// Returns whether any member that answered knows something about the name.

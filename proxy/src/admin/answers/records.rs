@@ -9,6 +9,7 @@ use bindproxy_core::account::AccountId;
 use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::stats::offenders::KEPT_FOR;
 use bindproxy_core::store::{NameKey, ShortHash};
+use bindproxy_core::time::Tick;
 use bindproxy_help_desk::api::Offender;
 use bindproxy_help_desk::finding::Coverage;
 use futures_util::future::join_all;
@@ -41,6 +42,8 @@ pub(super) struct Recorded {
     pub(super) has_overflowed: bool,
     /// The last obstacle that the directory has named, and how long ago.
     pub(super) last_obstacle: Option<(Obstacle, Duration)>,
+    /// The last refusal that has proved the password right.
+    pub(super) right_password_at: Option<Tick>,
 }
 
 impl Api {
@@ -87,6 +90,11 @@ impl Found {
         self.views.iter().flat_map(|view| &view.blocked)
     }
 
+    /// Returns the last refusal that has proved a password of these names right.
+    pub(super) fn right_password_at(&self, names: &[u32]) -> Option<Tick> {
+        self.blocked().filter(|it| names.contains(&it.short_hash)).filter_map(|it| it.right_password_at).max()
+    }
+
     fn of(&self, account: &Sought) -> Recorded {
         let aliases = self.views.iter().flat_map(|view| &view.aliases);
         let aliases = aliases.filter(|(id, _)| account.id == Some(AccountId(id.0))).map(|(_, short)| *short);
@@ -97,6 +105,7 @@ impl Found {
         let last = answered.min_by_key(|blocked| blocked.milliseconds_ago);
         Recorded {
             last_obstacle: last.map(|blocked| (blocked.obstacle, Duration::from_millis(blocked.milliseconds_ago))),
+            right_password_at: self.right_password_at(&names),
             devices: self.devices.iter().filter(is_own).take(MAX_DEVICES_PER_ACCOUNT).cloned().collect(),
             coverage: self.coverage.clone(),
             has_overflowed: self.views.iter().any(View::lacks_active_pairs),

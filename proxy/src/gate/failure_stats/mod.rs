@@ -104,6 +104,11 @@ impl Gate {
         self.failure_stats.blocked.lock().record(key, name, source, obstacle, self.time.now());
     }
 
+    pub fn note_refused_right_password(&self, name: &[u8], source: Source) {
+        let key = self.cache.hasher().name_key(name);
+        self.failure_stats.blocked.lock().note_right_password(key, name, source, self.time.now());
+    }
+
     /// Returns the latest first.
     pub fn blocked_binds(&self) -> Vec<BlockedBind> {
         let mut binds = self.failure_stats.blocked.lock().list();

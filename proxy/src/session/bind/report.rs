@@ -4,7 +4,7 @@ use bindproxy_core::decision::judge::{Stop, StoppedSources};
 use bindproxy_core::decision::step::{BindOutcome, RefusalReason};
 use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::stats::{Device, Failed, PasswordCounter};
-use bindproxy_core::store::{Credential, NameKey, PolicyError, Verdict};
+use bindproxy_core::store::{Credential, NameKey, PolicyError, Verdict, VerdictClass};
 use bindproxy_core::time::ProcessTick;
 
 use super::forward::Answer;
@@ -115,6 +115,13 @@ impl<'a> BindReport<'a> {
         if let Some(reason) = outcome.unprotected {
             self.unprotected(bind, reason);
         }
+        let gate = &self.session.worker.shared.gate;
+        if outcome.is_idle_lock {
+            gate.record_blocked(bind.name(), self.session.source, Obstacle::Idle);
+        }
+        if let Some((_, VerdictClass::PasswordWasRight)) = outcome.answer {
+            gate.note_refused_right_password(bind.name(), self.session.source);
+        }
         let Some((code::INVALID_CREDENTIALS, class)) = outcome.answer else { return };
         let passwords = PasswordCounter::one(&credential.digest);
         let is_wrong = class.is_wrong() || outcome.has_helped_to_lock;
@@ -127,7 +134,7 @@ impl<'a> BindReport<'a> {
         };
         self.failed(credential.name, bind.name(), failed, self.session.worker.now());
         if outcome.would_be_refused.is_some() && outcome.has_locked {
-            self.session.worker.shared.gate.record_lockout(credential.name);
+            gate.record_lockout(credential.name);
         }
     }
 

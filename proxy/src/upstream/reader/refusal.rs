@@ -26,6 +26,7 @@ enum Reason {
     NoSuchAccount,
     Locked,
     Disabled,
+    Idle,
     AccountExpired,
     PasswordExpired,
     MustChange,
@@ -37,7 +38,7 @@ enum Reason {
 
 /// Parts of the diagnostic message: the sub-codes of Active Directory, then the words of 389 Directory Server
 /// and FreeIPA.
-const DIAGNOSTIC_MARKERS: [(&str, Reason); 18] = [
+const DIAGNOSTIC_MARKERS: [(&str, Reason); 19] = [
     (", data 52e,", Reason::NameOrPassword),
     (", data 525,", Reason::NoSuchAccount),
     (", data 57,", Reason::NoSuchAccount),
@@ -52,6 +53,7 @@ const DIAGNOSTIC_MARKERS: [(&str, Reason); 18] = [
     ("too many failed logins", Reason::Locked),
     ("entry permanently locked", Reason::Locked),
     ("kerberos principal) is expired", Reason::AccountExpired),
+    ("account inactivity limit", Reason::Idle),
     ("account inactiv", Reason::Disabled),
     ("password expired", Reason::PasswordExpired),
     ("no such entry", Reason::NoSuchAccount),
@@ -63,6 +65,7 @@ pub fn obstacle_in(verdict: &Verdict) -> Option<Obstacle> {
     match Refusal::of(verdict.code(), Some(verdict)).reason {
         Reason::Locked => Some(Obstacle::Locked),
         Reason::Disabled => Some(Obstacle::Disabled),
+        Reason::Idle => Some(Obstacle::Idle),
         Reason::AccountExpired => Some(Obstacle::AccountExpired),
         Reason::PasswordExpired => Some(Obstacle::PasswordExpired),
         Reason::MustChange => Some(Obstacle::MustChangePassword),
@@ -126,6 +129,7 @@ impl fmt::Display for Refusal {
             }
             Reason::Locked => ("the account is locked", "unlock it, or wait until the lock ends"),
             Reason::Disabled => ("the account is disabled", "enable it"),
+            Reason::Idle => ("the account is disabled, because it has not been used for too long", "enable it"),
             Reason::AccountExpired => ("the account has expired", "extend it"),
             Reason::PasswordExpired => ("its password has expired", NEW_PASSWORD),
             Reason::MustChange => ("its password must be changed", NEW_PASSWORD),

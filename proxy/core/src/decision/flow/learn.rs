@@ -13,7 +13,7 @@ use crate::decision::ask_owner::RETRY_PAUSE;
 use crate::decision::step::{BindOutcome, Driver, FlowError, Step};
 use crate::decision::unprotected::UnprotectedAttempt;
 use crate::store::sprays::SprayEvidence;
-use crate::store::{Outcome, Verdict, VerdictClass};
+use crate::store::{Outcome, PolicyError, Verdict, VerdictClass};
 
 const MAX_READS_AFTER: u32 = 3;
 
@@ -35,6 +35,15 @@ impl Forwarded {
         let is_locked = |state: Option<&AccountState>| state.map(|state| state.lock.is_in_force());
         is_locked(self.state()) == Some(false) && is_locked(after.and_then(Read::state)) == Some(true)
     }
+}
+
+/// Returns true if the answer says "locked", and the read right after it shows no lock.
+fn is_idle_lock(outcome: &Outcome, after: Option<&Read>) -> bool {
+    let Outcome::Verdict { verdict, upstream: _ } = outcome else { return false };
+    let Some(state) = after.and_then(Read::state) else { return false };
+    state.directory.locks_idle_accounts()
+        && state.lock == Lock::Open
+        && verdict.password_policy_error() == Some(PolicyError::AccountLocked)
 }
 
 impl<D: Driver> FlowContext<'_, D> {
@@ -62,6 +71,7 @@ impl<D: Driver> FlowContext<'_, D> {
             Outcome::Verdict { verdict, upstream: _ } => (Some(verdict.code()), verdict.has_no_grace_login()),
             Outcome::Fault => (None, false),
         };
+        let is_idle_lock = is_idle_lock(&outcome, after);
         let answered = Answered { sent, after, refused, is_for_expiry };
         let retention = self.retention(&answered);
         let mut settled = self.cache.settle_by_state(lease, outcome, retention, self.now);
@@ -87,6 +97,7 @@ impl<D: Driver> FlowContext<'_, D> {
             retention,
             would_be_refused: self.flow.shadow.would_be_refused(),
             has_locked: sent.has_locked(after),
+            is_idle_lock,
             has_helped_to_lock: refused.is_some_and(|it| it.has_helped_to_lock()),
             clock_sample: refused.and_then(|it| Some(ClockSample { written: it.failed_at()?, elapsed: it.elapsed })),
             unprotected: has_failed_in_burst.then_some(UnprotectedAttempt::TooManyLogins),
