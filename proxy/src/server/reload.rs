@@ -271,6 +271,7 @@ impl Reloader {
         let hash = loaded.hash.to_string();
         let loaded_at = unix_now();
         self.shared.status.set_mode(ModeReport::of(&loaded.config));
+        self.shared.gate.set_shadow_mode(self.settings.load().targets.in_shadow);
         self.shared.status.set_config(&hash, loaded_at);
         self.shared.metrics.set_config(&hash, loaded_at);
         self.shared.metrics.cache().capacity.set(i64::from(loaded.config.cache.max_entries));

@@ -13,6 +13,7 @@ impl Statistics {
     pub(crate) async fn count_jointly(self: Arc<Self>) {
         let Some(cluster) = self.gate.cluster() else { return };
         cluster.joined().await;
+        tokio::spawn(self.clone().inherit_shadow_age());
         for peer in self.joined_peers() {
             if self.copy_table(&peer).await.is_some() {
                 break;
@@ -27,6 +28,7 @@ impl Statistics {
     pub(super) fn end_round(self: &Arc<Self>, own: NodeId) {
         let notices = self.gate.joint_lockouts().collect(own, self.gate.time().now());
         if !notices.is_empty() {
+            self.gate.note_untold_binds();
             let notices: Arc<[Notice]> = notices.into();
             for peer in self.peers() {
                 tokio::spawn(self.clone().tell(peer, notices.clone()));
@@ -42,6 +44,7 @@ impl Statistics {
                 if self.peers().iter().any(|now| now.run == peer.run && now.phase == MemberPhase::Joined) {
                     self.gate.joint_lockouts().note_dropped(self.gate.time().now());
                 }
+                self.gate.note_untold_binds();
                 return;
             }
         }

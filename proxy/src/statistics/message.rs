@@ -8,7 +8,7 @@ use bindproxy_core::stats::joint::{Notice, Order, Snapshot};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::gate::Parcel;
+use crate::gate::{Age, Parcel};
 
 /// The first byte. The queries of the admin API are JSON, and never begin with it.
 const MARK: u8 = 0;
@@ -31,6 +31,8 @@ pub(super) enum Request {
     HandedOver(NodeId),
     /// Asks whether the member searches for locked accounts.
     WatchesLocks,
+    /// Asks for how long the member has been in shadow mode. Releases up to 0.6.0 do not know it.
+    ShadowAge,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +41,7 @@ pub(super) enum Reply {
     No,
     Unsettled(Vec<Notice>),
     Snapshot(Snapshot),
+    ShadowAge(Age),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,6 +120,11 @@ mod tests {
         let bytes = encoded(&messages);
         assert_eq!(decoded(&bytes), Some(messages));
         assert_eq!(&blake3::hash(&bytes).to_hex()[..16], "586dc50517e61ae0");
+    }
+
+    #[test]
+    fn the_question_about_shadow_mode_keeps_its_bytes() {
+        assert_eq!(encoded(&(Request::ShadowAge, Reply::ShadowAge(Age(5)))), [MARK, 8, 4, 5]);
     }
 
     proptest! {

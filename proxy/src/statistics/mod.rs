@@ -4,6 +4,7 @@ mod hand_over;
 mod joint_count;
 mod lock_watch;
 mod message;
+mod shadow_age;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,6 +54,7 @@ impl Statistics {
         match request {
             Request::Unsettled { after } => return Reply::Unsettled(joint.unsettled(after)),
             Request::Snapshot { first } => return Reply::Snapshot(joint.snapshot(first)),
+            Request::ShadowAge => return Reply::ShadowAge(self.gate.shadow_age()),
             Request::WatchesLocks if state.reported_locks.is_none() => return Reply::No,
             Request::Stays | Request::Parcel(_) | Request::Locks(_) if state.is_leaving => return Reply::No,
             Request::Stays | Request::WatchesLocks => {}

@@ -29,6 +29,16 @@ struct Absent {
     /// `None` once a later run has taken the name.
     name: Option<String>,
     counted_until: u64,
+    /// This member has had failed binds meanwhile.
+    has_missed_binds: bool,
+}
+
+/// Says whether a member has come back that was cut off while this one had failed binds. Alice's phone may have tried three
+/// times on either side, and neither has counted the lockout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Returned {
+    HavingMissedBinds,
+    NoneThatMissedBinds,
 }
 
 /// What the heir of a member needs to know. The times are ages, because the members' clocks may differ.
@@ -59,10 +69,11 @@ impl Continuity {
     }
 
     /// Takes the other members that have joined, are connected, and have not said goodbye.
-    pub fn note_members(&mut self, present: BTreeMap<NodeId, String>, now: u64) {
+    pub fn note_members(&mut self, present: BTreeMap<NodeId, String>, now: u64) -> Returned {
+        let has_missed = self.absent.iter().any(|absent| absent.has_missed_binds && present.contains_key(&absent.run));
         self.absent.retain(|absent| !present.contains_key(&absent.run));
         for (run, name) in std::mem::replace(&mut self.present, present) {
-            self.note_absent(Absent { run, name: Some(name), counted_until: now });
+            self.note_absent(Absent { run, name: Some(name), counted_until: now, has_missed_binds: false });
         }
         // A member that was cut off has gone on counting, perhaps until its successor started.
         for absent in &mut self.absent {
@@ -70,6 +81,11 @@ impl Continuity {
                 absent.counted_until = now;
             }
         }
+        if has_missed { Returned::HavingMissedBinds } else { Returned::NoneThatMissedBinds }
+    }
+
+    pub fn note_untold_binds(&mut self) {
+        self.absent.iter_mut().for_each(|absent| absent.has_missed_binds = true);
     }
 
     /// Notes that some member has all statistics of this run.
@@ -98,7 +114,12 @@ impl Continuity {
         }
         // When two pods are scaled away at once, each misses the other, which is still handing over.
         for (run, age) in absent {
-            self.note_absent(Absent { run, name: None, counted_until: now.saturating_sub(age) });
+            self.note_absent(Absent {
+                run,
+                name: None,
+                counted_until: now.saturating_sub(age),
+                has_missed_binds: false,
+            });
         }
     }
 

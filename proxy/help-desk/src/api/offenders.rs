@@ -230,6 +230,9 @@ pub struct Offenders {
     /// True if those have failed too rarely to be devices.
     #[serde(skip)]
     pub lacks_only_typing_errors: bool,
+    /// The time at which a member has gone with its devices, if that was within a day (RFC 3339, UTC).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub counted_since: Option<String>,
     /// Node names of the members whose counts are included.
     #[serde(default)]
     pub answered: Vec<String>,

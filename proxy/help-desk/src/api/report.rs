@@ -56,6 +56,9 @@ fn is_zero(count: &u64) -> bool {
 #[serde(rename_all = "camelCase")]
 pub struct ShadowReport {
     pub listeners: Vec<String>,
+    /// The start of shadow mode, if it was later than that of the counts (RFC 3339, UTC).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<String>,
     /// All failed binds.
     pub failed: u64,
     /// Those that would not have reached the directory.

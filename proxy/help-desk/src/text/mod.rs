@@ -124,6 +124,7 @@ mod tests {
         let text = offenders(&Offenders {
             offenders: vec![seen],
             lacks_only_typing_errors: false,
+            counted_since: None,
             truncated: true,
             answered: vec!["corp-0".to_owned(), "corp-1".to_owned()],
             missing: vec!["corp-2".to_owned()],
@@ -217,6 +218,7 @@ mod tests {
         });
         let offending = offenders(&Offenders {
             lacks_only_typing_errors: false,
+            counted_since: None,
             offenders: vec![Offender { nodes: vec![evil.to_owned()], ..offender(evil, 5) }],
             missing: vec![evil.to_owned()],
             answered: vec![evil.to_owned()],

@@ -11,9 +11,11 @@ const COLUMNS: [&str; 8] =
     ["PERSON", "COMES FROM", "LISTENER", ">REFUSED HERE", ">FORWARDED", ">PASSWORDS", ">FIRST SEEN", ">LAST SEEN"];
 
 pub fn offenders(report: &Offenders) -> String {
-    let Offenders { offenders, truncated, answered, missing, .. } = report;
+    let Offenders { offenders, truncated, counted_since, answered, missing, .. } = report;
     let offenders = &Offender::by_account(offenders);
-    let mut text = if offenders.is_empty() && !truncated {
+    let mut text = if offenders.is_empty() && counted_since.is_some() {
+        "No device is known that keeps sending a wrong password.\n".to_owned()
+    } else if offenders.is_empty() && !truncated {
         "No device keeps sending a wrong password.\n".to_owned()
     } else if answered.len() + missing.len() > 1 {
         offenders_of_members(offenders)
@@ -22,6 +24,9 @@ pub fn offenders(report: &Offenders) -> String {
     };
     if *truncated {
         text.push_str("There are more: --limit shows up to 1000.\n");
+    }
+    if let Some(since) = counted_since {
+        text += &format!("Counted since {}; earlier devices are missing or incomplete.\n", safe(since));
     }
     text.push_str(&without(missing));
     text

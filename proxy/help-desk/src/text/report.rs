@@ -15,7 +15,7 @@ pub fn report(report: &Report) -> String {
     let mut text = String::new();
     if let Some(shadow) = shadow {
         // A week without a refused right password is the signal to enforce, so an hour must not pass for one.
-        let covered = match counted_since {
+        let covered = match shadow.since.as_ref().or(counted_since.as_ref()) {
             Some(since) => format!("only since {}", safe(since)),
             None => period.clone(),
         };
@@ -45,7 +45,7 @@ pub fn report(report: &Report) -> String {
 }
 
 fn shadow_summary(shadow: &ShadowReport) -> String {
-    let ShadowReport { listeners, failed, avoidable, right_passwords, lockouts } = shadow;
+    let ShadowReport { listeners, since: _, failed, avoidable, right_passwords, lockouts } = shadow;
     let listeners: Vec<_> = listeners.iter().map(|name| safe(name)).collect();
     let mut text = format!("listener {}\n", listeners.join(", "));
     let [failed, avoidable, right] = [failed, avoidable, right_passwords].map(|count| number(*count));
@@ -185,6 +185,7 @@ mod tests {
         let lockouts = Some(ShadowLockouts { total: 41, preventable: 38 });
         let shadow = ShadowReport {
             listeners: vec!["ldap".to_owned()],
+            since: None,
             failed: 13_021,
             avoidable: 12_480,
             right_passwords: 0,

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use super::blocked::Blocked;
 use super::query::{self, Hex, milliseconds};
-use crate::gate::Extent;
+use crate::gate::{Age, Extent};
 use crate::worker::applications::Applications;
 
 /// The most pairs that a member sends, which is also the most that the API shows.
@@ -46,6 +46,9 @@ pub(super) struct View {
     /// The most failures of a pair that was left out, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) most_left_out: Option<u64>,
+    /// The last time at which a member has gone with its devices. Releases up to 0.6.0 do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) gap: Option<Age>,
 }
 
 /// The extent of a member's record.
@@ -66,7 +69,7 @@ impl Complete {
     pub(super) fn note_gap(&mut self, age: u64) {
         self.for_milliseconds = self.for_milliseconds.min(age);
         if let Some(extent) = &mut self.extent {
-            extent.note_gap(age);
+            extent.note_gap(Age(age));
         }
     }
 }
@@ -228,7 +231,7 @@ pub(super) fn merged(
     }
     rank(&mut offenders);
     let answered = views.iter().map(|(node, _)| node.clone()).collect();
-    Offenders { offenders, truncated, lacks_only_typing_errors, answered, missing }
+    Offenders { offenders, truncated, lacks_only_typing_errors, counted_since: None, answered, missing }
 }
 
 /// Sorts devices as [`Ranking::top`] does.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::packed_events::{PackedEvents, prefix};
 use super::query::{self, Hex};
-use crate::gate::{Extent, Gate};
+use crate::gate::{Date, Extent, Gate};
 
 /// A release up to 0.4.0 that lists so many events may have left some out.
 const MAX_EVENTS_OF_EARLIER_RELEASES: usize = 2_800;
@@ -22,8 +22,8 @@ type EventCounts = BTreeMap<(Day, Event), u64>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct View {
-    /// The start of the counts, in seconds since 1970.
-    since: u64,
+    /// The start of the counts.
+    since: Date,
     days: Vec<(Day, Counts)>,
     /// The latest, each with its name and its time in seconds since 1970.
     events: Vec<(Event, Hex, u64)>,
@@ -71,8 +71,8 @@ impl View {
 /// The counts of all members.
 #[derive(Debug, Default)]
 pub(super) struct Sums {
-    /// The time since which every member has counted, in seconds since 1970.
-    pub(super) since: u64,
+    /// The time since which every member has counted.
+    pub(super) since: Date,
     pub(super) total: Counts,
     pub(super) by_day: Vec<(Day, Counts)>,
     /// The events by day, each only once.
@@ -202,9 +202,9 @@ mod tests {
             ..View::default()
         };
         let policy = LockoutPolicy { max_failures: 5, window: None, lockout: Some(Duration::from_secs(1800)) };
-        let sums = Sums::of([member(7, 0, 1), member(9, 900, 2).packed()], Some(&policy));
+        let sums = Sums::of([member(Date(7), 0, 1), member(Date(9), 900, 2).packed()], Some(&policy));
         let (total, by_day) = sums.report(true);
-        assert_eq!((sums.since, total.refused, total.forwarded, total.lockouts_prevented), (9, 20, 8, Some(2)));
+        assert_eq!((sums.since, total.refused, total.forwarded, total.lockouts_prevented), (Date(9), 20, 8, Some(2)));
         let day = |day: &str| DayReport {
             day: day.to_owned(),
             refused: 10,
@@ -236,7 +236,7 @@ mod tests {
         let member = |count| View {
             events: vec![(Event::LockoutPrevented, ALICE, DAY)],
             event_counts: Some(vec![(Day(1), Event::LockoutPrevented, count)]),
-            extent: Some(Extent { began: 0, gap: None, members: 2 }),
+            extent: Some(Extent { began: crate::gate::Age(0), gap: None, members: 2 }),
             ..View::default()
         };
         let sums = Sums::of([member(70), member(90)], None);

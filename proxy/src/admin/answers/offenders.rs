@@ -21,6 +21,9 @@ impl Api {
         let query = Query::Offenders { limit: MAX_PAIRS, wanted: None, within_seconds };
         let Answers { mut views, missing } = self.ask_all(&query, view(&self.shared, MAX_PAIRS, within_seconds)).await;
         let mut list = self.merge_devices(&mut views, missing);
+        // A phone that keeps trying is in the list again within a day.
+        let gap = views.iter().filter_map(|(_, view)| view.gap).min().filter(|gap| gap.duration() < stats::ACTIVE_FOR);
+        list.counted_since = gap.map(|gap| gap.date(self.shared.clock.since_1970()).rfc3339());
         let are_counts_partial = views.len() > 1 && (list.truncated || within_seconds.is_some());
         list.offenders.retain(|device| within_seconds.is_none_or(|within| device.last_seen_seconds_ago <= within));
         list.truncated |= list.offenders.len() > limit;
@@ -79,6 +82,7 @@ pub(super) fn view(shared: &Shared, limit: usize, within_seconds: Option<u64>) -
     if has_forgotten {
         view.most_left_out = None;
     }
+    view.gap = shared.gate.extent().gap;
     view.blocked = blocked::list(&shared.gate, |bind| bind.obstacle == Obstacle::Stopped);
     view
 }

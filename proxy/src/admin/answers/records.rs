@@ -19,7 +19,7 @@ use super::merge_offenders::{Complete, MAX_PAIRS, View};
 use super::pasted::folded;
 use super::query::{Hex, Query, Wanted, milliseconds};
 use super::{Answers, Api};
-use crate::gate::Extent;
+use crate::gate::{Age, Extent};
 use crate::worker::Shared;
 
 /// This many accounts fit into one query, together with the keys of all their names.
@@ -130,7 +130,8 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
     let forgotten = ranking.pairs.iter().filter_map(|pair| pair.forgotten_until).chain(ranking.forgotten_until);
     let extent = gate.extent();
     let mut complete = Complete {
-        for_milliseconds: milliseconds(shared.status.uptime(shared.clock.now())).min(extent.gap.unwrap_or(u64::MAX)),
+        for_milliseconds: milliseconds(shared.status.uptime(shared.clock.now()))
+            .min(extent.gap.unwrap_or(Age::FOR_EVER).0),
         has_nameless: gate.has_nameless_failures(),
         extent: Some(extent),
     };
@@ -148,9 +149,9 @@ fn coverage(views: &[(String, View)], mut incomplete_nodes: Vec<String>) -> Cove
     incomplete_nodes.extend(views.iter().filter(|(_, view)| view.complete.is_none()).map(|(node, _)| node.clone()));
     let extents = || views.iter().filter_map(|(_, view)| view.complete);
     let with_inherited = Extent::of_all(&extents().map(|complete| complete.extent).collect::<Vec<_>>());
-    match with_inherited.or(extents().map(|complete| complete.for_milliseconds).min()) {
+    match with_inherited.or(extents().map(|complete| Age(complete.for_milliseconds)).min()) {
         _ if extents().any(|complete| complete.has_nameless) => Coverage::Nameless,
-        Some(shortest) if incomplete_nodes.is_empty() => Coverage::Exact(Duration::from_millis(shortest)),
+        Some(shortest) if incomplete_nodes.is_empty() => Coverage::Exact(shortest.duration()),
         Some(_) | None => Coverage::Untold(incomplete_nodes),
     }
 }

@@ -6,20 +6,22 @@ use bindproxy_core::account::Lockout;
 use bindproxy_core::stats::days::Day;
 use bindproxy_core::stats::events::Event;
 use bindproxy_help_desk::api::{Report, ShadowReport};
-use bindproxy_help_desk::words::rfc3339;
 
 use super::merge_report::{Sums, View};
 use super::next_bind::shadow_listeners;
 use super::{Answers, Api, Query, merge_offenders};
-use crate::gate::Extent;
+use crate::gate::{Date, Extent};
+
+/// Inherited ages are late by their way from member to member. Within this time, shadow mode is as old as the counts.
+const SAME_START: Duration = Duration::from_secs(2);
 
 impl Api {
     pub(super) async fn report_of_all(&self, days: u32) -> Report {
         let gate = &self.shared.gate;
         let asked_at = self.shared.clock.since_1970();
-        let now = asked_at.as_secs();
-        let first = Day::of_unix(now).first_of(days);
-        let begin = u64::from(first.0) * 86_400;
+        let now = Date::of(asked_at);
+        let first = Day::of_unix(now.0).first_of(days);
+        let begin = Date(u64::from(first.0) * 86_400);
         let Answers { views, missing } =
             self.ask_all(&Query::Report { first, packed: true }, View::of(gate, first)).await;
         let lockout = gate.lockout();
@@ -27,33 +29,38 @@ impl Api {
         let extents: Vec<_> = views.iter().map(|(_, view)| view.extent).collect();
         let sums = Sums::of(views.into_iter().map(|(_, view)| view), policy.as_ref());
         let since = match Extent::of_all(&extents) {
-            Some(age) => asked_at.saturating_sub(Duration::from_millis(age)).as_secs(),
+            Some(age) => age.date(asked_at),
             None => sums.since,
         };
         // A member of an earlier release counts a lockout only if it has seen enough failures itself.
         let has_earlier_release = gate.cluster().is_some() && extents.contains(&None);
 
-        let mut devices = self.offenders_of_all(merge_offenders::MAX_PAIRS, Some(now.saturating_sub(begin))).await;
+        let mut devices = self.offenders_of_all(merge_offenders::MAX_PAIRS, Some(now.since(begin).as_secs())).await;
+        // A member that is cut off has its share of the lockouts, and has not heard of the others' binds.
+        let lacks_member = !missing.is_empty();
+        devices.counted_since = None;
         devices.missing.extend(missing);
         devices.missing.sort_unstable();
         devices.missing.dedup();
         self.describe(&mut devices.offenders).await;
 
         let (total, by_day) = sums.report(lockout.is_some());
-        let counted_since = (since > begin).then(|| rfc3339(i64::try_from(since).unwrap_or(i64::MAX)));
+        let counted_since = (since > begin).then(|| since.rfc3339());
+        let shadow_since = gate.shadow_age().date(asked_at);
+        let is_shadow_younger = shadow_since > begin && shadow_since.since(since) > SAME_START;
         Report {
             days,
             counted_since,
-            at_least: sums.at_least || has_earlier_release,
+            at_least: sums.at_least || has_earlier_release || lacks_member,
             total,
             by_day,
-            shadow: self.compared_with_directory(&sums),
+            shadow: self.compared_with_directory(&sums, is_shadow_younger.then_some(shadow_since)),
             devices,
         }
     }
 
     /// Returns the comparison of shadow mode, or `None` if no listener is in it.
-    fn compared_with_directory(&self, sums: &Sums) -> Option<ShadowReport> {
+    fn compared_with_directory(&self, sums: &Sums, since: Option<Date>) -> Option<ShadowReport> {
         let settings = self.settings.load();
         let listeners: Vec<String> = shadow_listeners(&settings.config).map(str::to_owned).collect();
         let sees_locks = self.shared.gate.lockout().is_some()
@@ -65,6 +72,7 @@ impl Api {
             });
         (!listeners.is_empty()).then(|| ShadowReport {
             listeners,
+            since: since.map(Date::rfc3339),
             failed: sums.total.in_shadow,
             avoidable: sums.total.avoidable,
             right_passwords: sums.count(Event::RightPassword),

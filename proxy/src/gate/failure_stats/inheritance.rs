@@ -2,17 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bindproxy_core::account::Lockout;
 use bindproxy_core::cluster::message::NodeId;
 use bindproxy_core::stats::Offender;
-use bindproxy_core::stats::continuity::Ages;
+use bindproxy_core::stats::continuity::{Ages, Returned};
 use bindproxy_core::stats::days::{Counts, Day, MAX_DAYS};
 use bindproxy_core::stats::events::{Event, EventLog, RecordedEvent};
 use bindproxy_core::stats::offenders::Losses;
 use bindproxy_core::time::Tick;
 use serde::{Deserialize, Serialize};
 
+use super::times::{Age, Date};
 use super::{MAX_EVENTS, table_of};
 use crate::gate::Gate;
 use crate::metrics::{BindDecision, BindResult};
@@ -21,7 +23,7 @@ use crate::metrics::{BindDecision, BindResult};
 const DEVICES_PER_PARCEL: usize = 200;
 const EVENTS_PER_PARCEL: usize = 4_096;
 /// A trial of five minutes, a week ago, must not pass for a week in shadow mode. So a longer pause is a gap.
-const MAX_PAUSE_SECONDS: u64 = 3_600;
+const MAX_PAUSE: Duration = Duration::from_secs(3_600);
 
 /// A part of the statistics of a member that leaves.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,24 +44,27 @@ pub struct DailyCounts {
     missed_lockouts_until: Option<Tick>,
 }
 
-/// What a single proxy keeps in its state file. Times are seconds since 1970.
+/// What a single proxy keeps in its state file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SavedCounts {
     counts: DailyCounts,
-    since: u64,
+    since: Date,
     /// `None` while the proxy runs, so that a crash shows as a gap.
-    stopped_at: Option<u64>,
+    stopped_at: Option<Date>,
+    /// The time of the write if no listener was in shadow mode. Releases up to 0.6.0 do not write it.
+    #[serde(default)]
+    shadow_since: Date,
 }
 
-/// How far back the statistics reach by this member's knowledge, in milliseconds before now.
+/// How far back the statistics reach by this member's knowledge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Extent {
     /// The start of this process, or of the earliest from which it has inherited.
-    pub began: u64,
+    pub began: Age,
     /// The end of the latest gap in the statistics of any member.
-    pub gap: Option<u64>,
+    pub gap: Option<Age>,
     /// The members that this one knows to have a part.
     pub members: usize,
 }
@@ -67,19 +72,19 @@ pub struct Extent {
 impl Extent {
     /// Returns for how long the members' answers are whole together. `None` if one is missing, or of a release that
     /// inherits nothing: then only the time counts for which each has run.
-    pub fn of_all(extents: &[Option<Self>]) -> Option<u64> {
-        let mut began = 0;
-        let mut latest_gap = u64::MAX;
+    pub fn of_all(extents: &[Option<Self>]) -> Option<Age> {
+        let mut began = Age(0);
+        let mut latest_gap = Age::FOR_EVER;
         for extent in extents {
             let extent = extent.filter(|extent| extent.members <= extents.len())?;
             began = began.max(extent.began);
-            latest_gap = latest_gap.min(extent.gap.unwrap_or(u64::MAX));
+            latest_gap = latest_gap.min(extent.gap.unwrap_or(Age::FOR_EVER));
         }
         Some(began.min(latest_gap))
     }
 
-    pub fn note_gap(&mut self, age: u64) {
-        self.gap = Some(self.gap.unwrap_or(u64::MAX).min(age));
+    pub fn note_gap(&mut self, age: Age) {
+        self.gap = Some(self.gap.unwrap_or(Age::FOR_EVER).min(age));
     }
 }
 
@@ -88,21 +93,29 @@ impl Gate {
         let now = self.unix_milliseconds();
         let continuity = self.failure_stats.continuity.lock();
         Extent {
-            began: now.saturating_sub(continuity.began()),
-            gap: continuity.lost_at().map(|at| now.saturating_sub(at)),
+            began: Age(now.saturating_sub(continuity.began())),
+            gap: continuity.lost_at().map(|at| Age(now.saturating_sub(at))),
             members: continuity.members(),
         }
     }
 
-    /// Returns the time since which this process has all its counts, and knows of no gap, in seconds since 1970.
-    pub fn counted_since(&self) -> u64 {
+    /// Returns the time since which this process has all its counts, and knows of no gap.
+    pub fn counted_since(&self) -> Date {
         let stats = &self.failure_stats;
         let lost_at = stats.continuity.lock().lost_at().unwrap_or(0);
-        stats.restored_since.lock().unwrap_or(stats.started.max(lost_at) / 1000)
+        stats.restored_since.lock().unwrap_or(Date::of(Duration::from_millis(stats.started.max(lost_at))))
     }
 
     pub fn note_members(&self, present: BTreeMap<NodeId, String>) {
-        self.failure_stats.continuity.lock().note_members(present, self.unix_milliseconds());
+        let returned = self.failure_stats.continuity.lock().note_members(present, self.unix_milliseconds());
+        if returned == Returned::HavingMissedBinds {
+            self.joint_lockouts().note_dropped(self.time.now());
+        }
+    }
+
+    /// Notes that failed binds of this member were not told to those that are away.
+    pub fn note_untold_binds(&self) {
+        self.failure_stats.continuity.lock().note_untold_binds();
     }
 
     pub fn note_handed_over(&self, run: NodeId) {
@@ -166,14 +179,20 @@ impl Gate {
     /// `is_final` says that the proxy has answered its last bind.
     pub fn save_counts(&self, is_final: bool) -> SavedCounts {
         let events = self.failure_stats.events.lock().counts(self.first_kept_day());
-        let stopped_at = is_final.then(|| self.clock.since_1970().as_secs());
-        SavedCounts { counts: self.daily_counts(events), since: self.counted_since(), stopped_at }
+        let now = self.clock.since_1970();
+        SavedCounts {
+            counts: self.daily_counts(events),
+            since: self.counted_since(),
+            stopped_at: is_final.then_some(Date::of(now)),
+            shadow_since: self.shadow_age().date(now),
+        }
     }
 
-    pub fn restore_counts(&self, SavedCounts { counts, since, stopped_at }: SavedCounts) {
+    pub fn restore_counts(&self, SavedCounts { counts, since, stopped_at, shadow_since }: SavedCounts) {
         self.add_counts(counts);
-        let now = self.clock.since_1970().as_secs();
-        if stopped_at.is_some_and(|stopped| now.saturating_sub(stopped) <= MAX_PAUSE_SECONDS) {
+        let now = self.clock.since_1970();
+        if stopped_at.is_some_and(|stopped| Date::of(now).since(stopped) <= MAX_PAUSE) {
+            self.inherit_shadow_age(Age::of(now.saturating_sub(shadow_since.since_1970())));
             *self.failure_stats.restored_since.lock() = Some(since);
         }
     }

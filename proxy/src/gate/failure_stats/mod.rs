@@ -2,6 +2,8 @@
 
 mod inheritance;
 mod lockouts;
+mod shadow_period;
+mod times;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,6 +23,7 @@ use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
 pub use self::inheritance::{Extent, Parcel, SavedCounts};
+pub use self::times::{Age, Date};
 use super::Gate;
 use crate::clock::Clock;
 
@@ -44,8 +47,10 @@ pub(super) struct FailureStats {
     policy: ArcSwapOption<Lockout>,
     events: Mutex<EventLog>,
     continuity: Mutex<Continuity>,
-    /// The start of the counts that came from the state file, which has no devices. In seconds since 1970.
-    restored_since: Mutex<Option<u64>>,
+    /// The start of the counts that came from the state file, which has no devices.
+    restored_since: Mutex<Option<Date>>,
+    /// In milliseconds since 1970. `None` while no listener is in shadow mode.
+    shadow_began: Mutex<Option<u64>>,
     /// Another member has the statistics now. They stay here only for the last audit events.
     is_handed_over: AtomicBool,
     /// The start of this process, in milliseconds since 1970.
@@ -68,6 +73,7 @@ impl FailureStats {
             joint_lockouts: JointLockouts::default(),
             continuity: Mutex::new(Continuity::new(started)),
             restored_since: Mutex::default(),
+            shadow_began: Mutex::new(Some(started)),
             is_handed_over: AtomicBool::new(false),
             started,
             epoch: started.saturating_sub(clock.now().0),

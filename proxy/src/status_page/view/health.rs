@@ -87,6 +87,7 @@ fn proxies(cluster: &ClusterReport) -> Markup {
 /// Renders the card that says whether people are protected. It links to the details in [`arithmetic`].
 pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: Duration) -> Markup {
     let Report { total, by_day, .. } = report;
+    let since = report.counted_since.as_ref();
     let worst = Safety::worst(pod.upstreams.iter().filter_map(|upstream| upstream.lockout));
     html! {
         section.card aria-labelledby="p" {
@@ -95,11 +96,11 @@ pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: 
             @match total.lockouts_prevented {
                 _ if report.shadow.is_some() && total.refused == 0 => {}
                 Some(prevented) => {
-                    (headline_count(prevented, ["lockout", "prevented"], report, now))
+                    (headline_count(prevented, ["lockout", "prevented"], report, since, now))
                     (bars::week(by_day, now, "Lockouts prevented", |day| day.lockouts_prevented.unwrap_or_default()))
                 }
                 None => {
-                    (headline_count(total.refused, ["failed login", "kept from the directory"], report, now))
+                    (headline_count(total.refused, ["failed login", "kept from the directory"], report, since, now))
                     (bars::week(by_day, now, "Failed logins kept from the directory", |day| day.refused))
                 }
             }
@@ -111,8 +112,9 @@ pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: 
 }
 
 fn shadow_report(shadow: &ShadowReport, report: &Report, now: Duration) -> Markup {
+    let since = shadow.since.as_ref().or(report.counted_since.as_ref());
     html! {
-        (headline_count(shadow.right_passwords, ["right password", "would have been refused"], report, now))
+        (headline_count(shadow.right_passwords, ["right password", "would have been refused"], report, since, now))
         p {
             "Without shadow mode, " (words::number(shadow.avoidable)) " of " (words::counted(shadow.failed, "failed login"))
             " would not have reached the directory"
@@ -125,14 +127,20 @@ fn shadow_report(shadow: &ShadowReport, report: &Report, now: Duration) -> Marku
     }
 }
 
-fn headline_count(count: u64, [noun, outcome]: [&str; 2], report: &Report, now: Duration) -> Markup {
+fn headline_count(
+    count: u64,
+    [noun, outcome]: [&str; 2],
+    report: &Report,
+    since: Option<&String>,
+    now: Duration,
+) -> Markup {
     html! {
         div.big {
             @if report.at_least && report.total.lockouts_prevented.is_some() { small { "at least" } " " }
             (words::number(count)) " "
             small { (noun) @if count != 1 { "s" } " " (outcome) " in " (words::counted(report.days.into(), "day")) }
         }
-        @if let Some(age) = report.counted_since.as_ref().and_then(|since| words::age(since, now)) {
+        @if let Some(age) = since.and_then(|since| words::age(since, now)) {
             p.soft { "The count is complete only for the last " (words::length(age.max(1)).trim_start_matches("1 ")) "." }
         }
     }
