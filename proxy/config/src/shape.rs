@@ -152,7 +152,7 @@ impl<'s> Walker<'s> {
     /// Warns of a field that is named but has no value, and so leaves a protection off. Somebody who writes
     /// `softLockout:` with nothing below it probably believes that it is on.
     fn note_empty(&mut self, path: &str, name: &str, schema: &'s Value) {
-        if name == "tls" || name.ends_with("File") || matches!(self.kind(schema), Kind::Bool) {
+        if name == "tls" || name.ends_with("File") || matches!(self.kind(schema), Kind::Bool | Kind::Choice(_)) {
             let cause = "it has no value, and counts as not written";
             return self.empty_sections.push(Problem::new(path, cause, "write one, or remove the line"));
         }

@@ -12,7 +12,7 @@ use tokio::task::JoinError;
 use super::guesses;
 use super::logins::{LoginProblem, Logins};
 use super::named_entries::NamedEntries;
-use crate::config::{Config, Listener, ListenerTls, Pin, Problem, SoftLockout, unwritable_audit_file};
+use crate::config::{Listener, ListenerTls, Pin, Problem, SoftLockout, unwritable_audit_file, unwritable_state_folder};
 use crate::relay::Relays;
 use crate::upstream::check::diagnosis::diagnose;
 use crate::upstream::connection::connect::Dialer;
@@ -76,8 +76,8 @@ pub async fn check_connectivity(
     }
     let now = i64::try_from(dialer.clock.since_1970().as_secs()).unwrap_or(i64::MAX);
     findings.extend(settings.pins.iter().filter(|pin| pin.is_due_for_renewal(now)).map(expiring_pin));
-    findings.extend(missing_state_folder(&settings.config));
-    findings.extend(audit_file(&settings.config));
+    findings.extend(unwritable_state_folder(&settings.config).map(as_warning));
+    findings.extend(unwritable_audit_file(&settings.config).map(as_warning));
     CheckReport { findings }
 }
 
@@ -114,22 +114,8 @@ fn expiring_pin(Pin { field, validity }: &Pin) -> CheckFinding {
     CheckFinding::warning(field.clone(), &message)
 }
 
-/// Without this folder the proxy starts and logins work, but it forgets everything in a restart. On a new host it is
-/// missing until systemd has started the service once.
-fn missing_state_folder(config: &Config) -> Option<CheckFinding> {
-    let folder =
-        config.cache.state_file.as_ref()?.parent().filter(|folder| matches!(folder.try_exists(), Ok(false)))?;
-    let message = format!(
-        "the folder {} does not exist; create it for the user of the proxy, unless the service does so when it starts, \
-         as the systemd unit does for /var/lib/bindproxy",
-        folder.display()
-    );
-    Some(CheckFinding::warning("cache.stateFile".to_owned(), &message))
-}
-
-fn audit_file(config: &Config) -> Option<CheckFinding> {
-    let Problem { path, cause, remedy, files: _ } = unwritable_audit_file(config)?;
-    Some(CheckFinding::warning(path, &format!("{cause}; {remedy}")))
+fn as_warning(Problem { path, cause, remedy, files: _ }: Problem) -> CheckFinding {
+    CheckFinding::warning(path, &format!("{cause}; {remedy}"))
 }
 
 /// Returns what the last lookup for an upstream with `discover` has found.

@@ -1,10 +1,10 @@
 //! The configuration, and the keys and certificates in the files that it names.
 
-mod audit_file;
 mod load;
 mod material;
+mod written_files;
 
-pub use audit_file::unwritable_audit_file;
 pub use bindproxy_config::*;
 pub use load::{Loaded, load, load_text, load_with};
 pub use material::{CertificateExpiry, Material, Pin};
+pub use written_files::{unwritable_audit_file, unwritable_state_folder};

@@ -110,7 +110,12 @@ impl TlsFault {
             Self::NoCommonVersion => "write an older tls.minVersion, or let the server speak TLS 1.2",
             Self::NothingInCommon => return format!("{OFFER}, or write tls.certificateFile with tls.keyFile"),
             // Windows resets the connection where other servers send an alert.
-            Self::Closed => return format!("give the server a certificate if it has none, or else {OFFER}"),
+            Self::Closed => {
+                return format!(
+                    "give the server a certificate if it has none, or else {OFFER}; if it demands a certificate from its \
+                 clients, write tls.certificateFile with tls.keyFile"
+                );
+            }
             Self::NotTls => "give the server a certificate and a key, and check its log",
             Self::Silent(_) => {
                 "give the server a certificate and a key, and check its log; behind a firewall, try tls.keyExchange: Classical"

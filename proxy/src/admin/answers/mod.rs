@@ -223,6 +223,7 @@ impl AdminApi for Api {
         let config = self.shared.status.config();
         let mut warnings = upstreams::warnings(&settings, self.shared.clock.now());
         warnings.extend(super::audit_warning::audit_warning(&settings.config, &self.shared.status));
+        warnings.extend(crate::config::unwritable_state_folder(&settings.config).map(|problem| problem.to_string()));
         let records = self.shared.gate.cache().record_fill();
         warnings.extend(full_tables::warnings(self.shared.gate.cache().name_fill(), records));
         let has_records = settings.config.directory.is_some() || records.used > 0;

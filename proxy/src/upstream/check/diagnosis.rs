@@ -102,6 +102,13 @@ fn remedy_of(target: &Target, error: &CheckError) -> Option<String> {
         // The texts of `OwnIdentityError` contain their remedy.
         CheckError::Unavailable(_)
         | CheckError::OwnIdentity(OwnIdentityError::Stays { .. } | OwnIdentityError::AnyPassword) => return None,
+        // With TLS 1.3 the handshake seems to have succeeded. slapd with GnuTLS then closes without an alert.
+        CheckError::Exchange(ExchangeError::Lost(cause))
+        | CheckError::OwnIdentity(OwnIdentityError::Exchange(ExchangeError::Lost(cause)))
+            if target.tls.is_some() && TlsFault::of(cause).is_none() =>
+        {
+            format!("if the server demands a certificate from its clients, {}", TlsFault::ClientCertificate.remedy())
+        }
         CheckError::Exchange(error) | CheckError::OwnIdentity(OwnIdentityError::Exchange(error)) => {
             return of_exchange(target, error);
         }

@@ -1,4 +1,4 @@
-//! Finds out whether this user can write the file of the audit events, without creating or opening it.
+//! Finds out whether this user can write the file of the audit events and the state file, without creating or opening them.
 
 use std::io;
 use std::path::Path;
@@ -29,6 +29,29 @@ pub fn unwritable_audit_file(config: &Config) -> Option<Problem> {
         (format!("{} cannot be written, so audit events are lost: {error}", file.display()), remedy)
     };
     Some(Problem::new("audit.output.file", cause, remedy))
+}
+
+/// Returns why the proxy would forget everything in a restart. On a new host the folder is missing until systemd has
+/// started the service once.
+pub fn unwritable_state_folder(config: &Config) -> Option<Problem> {
+    let folder = config.cache.state_file.as_deref()?.parent()?;
+    let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
+    let error = may(Access::WRITE_OK | Access::EXEC_OK, folder).err()?;
+    let (cause, remedy) = if error.kind() == io::ErrorKind::NotFound {
+        let remedy = "create it for the user of the proxy, unless the service does so when it starts, as the systemd \
+                      unit does for /var/lib/bindproxy";
+        (format!("the folder {} does not exist", folder.display()), remedy)
+    } else {
+        let remedy = "name a folder that the user of the proxy may write; the systemd unit allows /var/lib/bindproxy";
+        (
+            format!(
+                "the folder {} cannot be written, so a restart forgets all failed binds: {error}",
+                folder.display()
+            ),
+            remedy,
+        )
+    };
+    Some(Problem::new("cache.stateFile", cause, remedy))
 }
 
 fn may(access: Access, path: &Path) -> io::Result<()> {
