@@ -10,6 +10,7 @@ use hickory_resolver::proto::rr::RData;
 use thiserror::Error;
 
 use self::name_server::Question;
+pub use self::recheck::RecheckingResolver;
 use self::replies::Reply;
 use self::system::{Dns, System};
 use super::records::{Records, Service};
@@ -17,6 +18,7 @@ use super::records::{Records, Service};
 mod hosts;
 mod inquiry;
 mod name_server;
+mod recheck;
 mod replies;
 mod resolv_conf;
 mod system;
@@ -73,6 +75,10 @@ impl Resolver {
             let listed = completed.iter().find_map(|candidate| hosts.addresses(&candidate.name.to_ascii()));
             listed.map(<[IpAddr]>::to_vec).ok_or(error)
         })
+    }
+
+    fn clear_cache(&self) {
+        self.system.dns().servers.iter().for_each(|server| server.clear_cache());
     }
 
     /// Returns the targets and ports of the SRV records of `name` (RFC 2782). Priorities and weights are ignored,

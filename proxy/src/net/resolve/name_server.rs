@@ -80,6 +80,12 @@ impl NameServer {
         }
     }
 
+    pub(super) fn clear_cache(&self) {
+        if let Ok(resolver) = &self.resolver {
+            resolver.clear_cache();
+        }
+    }
+
     /// Returns how long to wait for this server alone.
     pub(super) fn head_start(&self) -> Duration {
         unless(&self.is_silent, HEAD_START)

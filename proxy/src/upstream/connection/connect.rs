@@ -14,7 +14,7 @@ use super::{ExchangeError, OWN_MESSAGE_ID, UpstreamConnection, race};
 use crate::clock::Clock;
 use crate::codec::{build, code, oid, result};
 use crate::metrics::ConnectFailure;
-use crate::net::resolve::{ResolveError, Resolver};
+use crate::net::resolve::{RecheckingResolver, ResolveError};
 use crate::net::stream::Transport;
 use crate::net::{descriptors, linux_options};
 use crate::tls::{self, TlsFault};
@@ -30,6 +30,8 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 /// How long a client waits for DNS while a known address works. It is enough for the second name server to answer if
 /// the first is silent.
 const MAX_WAIT_FOR_KNOWN_NAME: Duration = Duration::from_secs(1);
+/// The former address of a server often swallows connections instead of refusing them.
+const HANGS_AFTER: Duration = Duration::from_millis(900);
 
 /// Why no connection was made. No client request was sent, so another upstream may be tried.
 #[derive(Debug, Error)]
@@ -87,13 +89,13 @@ pub enum Handshake {
 }
 
 pub struct Dialer {
-    pub resolver: Resolver,
+    resolver: Arc<RecheckingResolver>,
     pub clock: Clock,
 }
 
 impl Dialer {
     pub fn new(clock: Clock) -> Self {
-        Self { resolver: Resolver::default(), clock }
+        Self { resolver: Arc::default(), clock }
     }
 
     /// Opens a connection to `target` within `limit`, trying all addresses of its host. A failure returns `permit`.
@@ -160,7 +162,8 @@ impl Dialer {
     ) -> Result<UpstreamConnection, ConnectError> {
         let left = || self.clock.now().until(deadline);
         let only = address.socket.map(|socket| TargetAddress::Address(socket.ip(), socket.port()));
-        let transport = self.open(only.as_ref().unwrap_or(&target.endpoint), None, left()).await;
+        let opening = self.open(only.as_ref().unwrap_or(&target.endpoint), None, left());
+        let transport = self.recheck_unless_opened(&target.endpoint, opening).await;
         let transport = transport.map_err(|error| match error {
             ConnectError::Timeout(_) => ConnectError::Timeout(limit),
             other => other,
@@ -220,8 +223,27 @@ impl Dialer {
                 }
             })
         };
+        let opening = self.recheck_unless_opened(endpoint, opening);
         let opened = tokio::time::timeout(clock.now().until(deadline), opening).await;
         opened.unwrap_or(Err(ConnectError::Timeout(limit)))
+    }
+
+    /// Has the name of `endpoint` looked up anew if `opening` fails or hangs, because its host may have moved.
+    async fn recheck_unless_opened(
+        &self,
+        endpoint: &TargetAddress,
+        opening: impl Future<Output = Result<Transport, ConnectError>>,
+    ) -> Result<Transport, ConnectError> {
+        let TargetAddress::Name(host, _) = endpoint else { return opening.await };
+        let mut opening = Box::pin(opening);
+        let opened = tokio::time::timeout(HANGS_AFTER, &mut opening).await;
+        if !matches!(opened, Ok(Ok(_))) {
+            self.resolver.recheck(host);
+        }
+        match opened {
+            Ok(opened) => opened,
+            Err(_) => opening.await,
+        }
     }
 }
 
