@@ -88,7 +88,10 @@ impl<W> BindCache<W> {
     /// Returns all facts for a state file. `clocks` reads the store's time and the host's.
     pub fn save(&self, by: Role, clocks: impl Fn() -> (Tick, Tick)) -> Saved {
         let (began, _) = clocks();
-        let mut facts = Vec::new();
+        // A list that doubles holds the facts of a large site twice for a moment. Some more may come during the export.
+        let stats = self.stats();
+        let expected = stats.live + stats.dormant + stats.names + self.record_fill().used;
+        let mut facts = Vec::with_capacity(expected + expected / 16);
         let mut cursor = Some(0);
         while let Some(from) = cursor {
             let export = self.export(from, EXPORT_CHUNK_FACTS, began);

@@ -4,7 +4,7 @@
 //! header | nonce | encrypted: frames of facts, as between members | the host's clock | counts | a sample of the hashes | tag
 //! ```
 
-use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, UnboundKey};
+use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, Tag, UnboundKey};
 use bindproxy_core::cluster::message::Message;
 use bindproxy_core::cluster::wire::{self, DecodeError, EncodeError, LENGTH_FIELD_BYTES, MAX_PUSH_BYTES};
 use bindproxy_core::store::{HashKey, Keys, LdapVersion, Role, Saved};
@@ -87,25 +87,43 @@ pub(super) fn seal_with_counts(
     key: &[u8; 32],
     nonce: [u8; NONCE_LEN],
 ) -> Result<Vec<u8>, SealError> {
-    let mut plain = Vec::new();
-    let mut rest = saved.facts.as_slice();
-    // Write one frame even without facts, because it carries the time at which the file was written.
-    loop {
-        let (part, more) = rest.split_at(wire::facts_that_fit(rest, MAX_PUSH_BYTES));
-        wire::encode(&Message::Facts { sent: saved.at, facts: part.to_vec() }, &mut plain)?;
-        rest = more;
-        if rest.is_empty() {
-            break;
-        }
-    }
     let host_clock =
         [&HOST_CLOCK[..], &saved.host_time.0.to_le_bytes(), &[u8::from(saved.by == Role::Member)]].concat();
     let counts = counts.and_then(|counts| serde_json::to_vec(counts).ok()).map(|json| [&COUNTS[..], &json].concat());
+    let mut last_frames = Vec::new();
     for frame in [Some(host_clock), counts, Some(sample(key))].into_iter().flatten() {
-        plain.extend_from_slice(&u32::try_from(frame.len()).map_err(|_| EncodeError::TooLong)?.to_le_bytes());
-        plain.extend_from_slice(&frame);
+        last_frames.extend_from_slice(&u32::try_from(frame.len()).map_err(|_| EncodeError::TooLong)?.to_le_bytes());
+        last_frames.extend_from_slice(&frame);
     }
-    Ok([HEADER, &nonce, &encrypt(plain, key, nonce).ok_or(SealError::Encrypt)?].concat())
+    // The file of a large site has dozens of megabytes. It is measured first, and then built and encrypted in one buffer,
+    // because a buffer that grows is held twice, and wiped in its whole capacity.
+    let mut facts_length = 0;
+    for_each_frame_of_facts(saved, |frame| facts_length += frame.len())?;
+    let clear_length = HEADER.len() + NONCE_LEN;
+    let mut file = Vec::with_capacity(clear_length + facts_length + last_frames.len() + MAX_TAG_LEN);
+    file.extend_from_slice(HEADER);
+    file.extend_from_slice(&nonce);
+    for_each_frame_of_facts(saved, |frame| file.extend_from_slice(frame))?;
+    file.extend_from_slice(&last_frames);
+    let tag = encrypt(&mut file[clear_length..], key, nonce).ok_or(SealError::Encrypt)?;
+    file.extend_from_slice(tag.as_ref());
+    Ok(file)
+}
+
+/// There is one frame even without facts, because it carries the time at which the file was written.
+fn for_each_frame_of_facts(saved: &Saved, mut take: impl FnMut(&[u8])) -> Result<(), EncodeError> {
+    let mut frame = Vec::new();
+    let mut rest = saved.facts.as_slice();
+    loop {
+        let (part, more) = rest.split_at(wire::facts_that_fit(rest, MAX_PUSH_BYTES));
+        frame.clear();
+        wire::encode(&Message::Facts { sent: saved.at, facts: part.to_vec() }, &mut frame)?;
+        take(&frame);
+        rest = more;
+        if rest.is_empty() {
+            return Ok(());
+        }
+    }
 }
 
 /// Reads the contents of a file that was written with one of these keys.
@@ -193,8 +211,9 @@ fn other_header(contents: &[u8]) -> Unreadable {
 /// The format does not name its key. But the cipher is a stream cipher, so encrypting again yields the plain text, and
 /// only the right key makes that begin like a frame of facts. It is not authentic: nothing but the lengths is used.
 fn damage(sealed: &[u8], key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Option<Unreadable> {
-    let plain = encrypt(sealed.to_vec(), key, nonce)?;
-    let mut rest = plain.get(..sealed.len())?;
+    let mut plain = sealed.to_vec();
+    let _tag = encrypt(&mut plain, key, nonce)?;
+    let mut rest = plain.as_slice();
     match rest.get(LENGTH_FIELD_BYTES..LENGTH_FIELD_BYTES + FACTS.len()) {
         None => return Some(Unreadable::Truncated),
         Some(kind) if kind == FACTS && wire::frame_length(rest).is_ok() => {}
@@ -214,10 +233,9 @@ fn cipher(key: &[u8; 32]) -> Option<LessSafeKey> {
     UnboundKey::new(&CHACHA20_POLY1305, &*key).map(LessSafeKey::new).ok()
 }
 
-fn encrypt(mut bytes: Vec<u8>, key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Option<Vec<u8>> {
+fn encrypt(bytes: &mut [u8], key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Option<Tag> {
     let nonce = Nonce::assume_unique_for_key(nonce);
-    cipher(key)?.seal_in_place_append_tag(nonce, Aad::from(HEADER), &mut bytes).ok()?;
-    Some(bytes)
+    cipher(key)?.seal_in_place_separate_tag(nonce, Aad::from(HEADER), bytes).ok()
 }
 
 fn decrypt(sealed: &[u8], key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Option<Vec<u8>> {

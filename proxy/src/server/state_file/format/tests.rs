@@ -22,7 +22,9 @@ fn sealed() -> Vec<u8> {
 fn resealed(change: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut plain = decrypt(&sealed()[HEADER.len() + NONCE_LEN..], KEY, NONCE).unwrap();
     change(&mut plain);
-    [HEADER, &NONCE, &encrypt(plain, KEY, NONCE).unwrap()].concat()
+    let mut sealed = plain;
+    let tag = encrypt(&mut sealed, KEY, NONCE).unwrap();
+    [HEADER, &NONCE, &sealed, tag.as_ref()].concat()
 }
 
 #[test]
