@@ -175,7 +175,7 @@ guides: ## runs the commands of both going-live guides for hosts, at real Samba,
 	@tests/guides/run.sh $(GUIDES)
 
 # By way of target/, so that a fault leaves the committed files as they are.
-generate: ## refreshes what is made of the types: the schema, the CRD in both charts, docs/configuration.md and docs/reference.md
+generate: ## refreshes what is made of other files: the schema, the CRD and the defaults in the charts, docs/configuration.md and docs/reference.md
 	@.ci/need cargo cc
 	@$(BUILD) --bin bindproxy --bin bindproxy-operator
 	@mkdir -p target/generate
@@ -184,6 +184,7 @@ generate: ## refreshes what is made of the types: the schema, the CRD in both ch
 	@target/debug/bindproxy-operator crd > target/generate/bindproxies.yaml
 	@target/debug/bindproxy-operator crd --reference > target/generate/reference.md
 	@for chart in bindproxy-crds bindproxy-operator; do cp target/generate/bindproxies.yaml charts/$$chart/manifests/; done
+	@sed -E '/^ *(#|$$)/d' charts/bindproxy-operator/values.yaml > charts/bindproxy-operator/files/defaults.yaml
 	@cp target/generate/bindproxy.schema.json deploy/
 	@cp target/generate/{configuration,reference}.md docs/
 

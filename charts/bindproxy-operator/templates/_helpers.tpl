@@ -1,3 +1,25 @@
+{{- /*
+Gives a key without a value its default. Every template begins with this.
+
+Helm takes `podAnnotations:` with its lines commented out for null, and removes the key with its default. A template cannot
+read values.yaml, so `make generate` copies it to files/defaults.yaml.
+*/ -}}
+{{- define "bindproxy-operator.restoreDefaults" -}}
+{{- include "bindproxy-operator.fill" (list .Values (.Files.Get "files/defaults.yaml" | fromYaml)) }}
+{{- end }}
+
+{{- /* The keys that are left out go to Kubernetes as they are. There, null is the only way to get rid of a default. */ -}}
+{{- define "bindproxy-operator.fill" -}}
+{{- $values := first . }}
+{{- range $key, $default := omit (last .) "podSecurityContext" "securityContext" "resources" "nodeSelector" "updateStrategy" "hostUsers" }}
+{{- if and (kindIs "map" $default) (kindIs "map" (index $values $key)) }}
+{{- include "bindproxy-operator.fill" (list (index $values $key) $default) }}
+{{- else if kindIs "invalid" (index $values $key) }}
+{{- $_ := set $values $key $default }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- define "bindproxy-operator.name" -}}
 {{- default .Chart.Name .Values.nameOverride | trunc 63 | trimSuffix "-" }}
 {{- end }}

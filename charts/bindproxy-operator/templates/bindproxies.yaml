@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- /*
 BindProxies that are part of the release. Helm looks up every kind before it creates anything, so the CRD must already be installed.
 */ -}}

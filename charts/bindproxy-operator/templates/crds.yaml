@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- /*
 The manifests are a copy of those in the chart bindproxy-crds, created by `make generate`. With a subchart, a checkout would need
 `helm dependency build` before `helm install`. Helm never upgrades CRDs in a folder crds/.

@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- $election := .Values.operator.leaderElection }}
 {{- if and (not $election.enabled) (gt (int .Values.operator.replicas) 1) }}
 {{- fail "operator.replicas above 1 needs operator.leaderElection.enabled, or several operators would change the same objects" }}

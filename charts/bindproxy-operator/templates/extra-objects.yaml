@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- range .Values.extraObjects }}
 ---
 {{ tpl (kindIs "string" . | ternary . (toYaml .)) $ }}

@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- if .Values.grafanaDashboard.enabled }}
 {{- with .Files.Get "files/dashboard.json" }}
 {{- $settings := $.Values.grafanaDashboard }}

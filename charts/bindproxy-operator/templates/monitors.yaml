@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- $pod := .Values.metrics.podMonitor }}
 {{- $service := .Values.metrics.serviceMonitor }}
 {{- if and $pod.enabled $service.enabled }}

@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- if include "bindproxy-operator.optional" (dict "root" $ "value" "prometheusRule" "settings" .Values.prometheusRule "api" "monitoring.coreos.com/v1/PrometheusRule") }}
 {{- /*
 The operator uses the same files for the alerts of a single BindProxy and replaces $selector by its namespace and name. Here the

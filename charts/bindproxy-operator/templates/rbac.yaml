@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- define "bindproxy-operator.rules" -}}
 {{- $withheld := include "bindproxy-operator.withheldRights" . | splitList "," -}}
 # The operator reads BindProxies and never changes them.

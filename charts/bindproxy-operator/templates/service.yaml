@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- /*
 Renders a value as a CEL literal. The values of a map or list must have the same type, so each is wrapped in dyn().
 */ -}}

@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- /* Permissions of users, not of the operator. Aggregation works only for ClusterRoles, so a release with watchNamespaces has none. */ -}}
 {{- if and .Values.rbac.create .Values.rbac.aggregateClusterRoles (not .Values.watchNamespaces) }}
 {{- $name := include "bindproxy-operator.fullname" . }}

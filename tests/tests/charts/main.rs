@@ -8,6 +8,7 @@
 mod api_server;
 mod definition_owner;
 mod dependency;
+mod empty_keys;
 mod generated;
 mod helm;
 mod monitoring;

@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- /*
 A pod of `helm test`: dict "root" $ "name" N "args" [..]. It retries for two minutes, since proxies need some time after an install.
 */ -}}

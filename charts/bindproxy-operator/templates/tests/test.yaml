@@ -1,3 +1,4 @@
+{{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- if .Values.tests.enabled }}
 {{- $places := list }}
 {{- range $proxy, $object := .Values.bindProxies }}
