@@ -289,6 +289,29 @@ fn the_shares_of_members_that_count_lockouts_together_are_added() {
     assert_figure("Lockouts prevented, at least", &series, 60.0 + 4.0);
 }
 
+/// A member sees only the failures at itself, and misses the logins between them at the others.
+#[test]
+fn a_member_without_a_share_of_the_lockouts_adds_none_of_its_own_count() {
+    let series = [
+        (r#"bindproxy_cluster_joined{complete="true",bindproxy="corp",pod="0",instance="a"}"#, "1x5"),
+        (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="corp",pod="0",instance="a"}"#, "0x5"),
+        (r#"bindproxy_lockouts_prevented_total{bindproxy="corp",pod="0",instance="a"}"#, "0 0 0 0 0 7"),
+        (r#"bindproxy_cluster_joined{complete="true",bindproxy="earlier",pod="0",instance="b"}"#, "1x5"),
+        (r#"bindproxy_lockouts_prevented_total{bindproxy="earlier",pod="0",instance="b"}"#, "0 0 0 0 0 2"),
+        (r#"bindproxy_cluster_joined{complete="true",bindproxy="single",pod="0",instance="c"}"#, "0x5"),
+        (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="single",pod="0",instance="c"}"#, "0x5"),
+        (r#"bindproxy_lockouts_prevented_total{bindproxy="single",pod="0",instance="c"}"#, "0 0 0 0 0 4"),
+    ];
+    assert_figure("Lockouts prevented, at least", &series, 2.0 + 4.0);
+}
+
+#[test]
+fn the_signal_to_enforce_covers_a_week() {
+    let dashboard = Dashboard::read();
+    let panel = dashboard.first_screen().find(|panel| panel["title"] == "Shadow: would have refused a login");
+    assert_eq!(panel.unwrap()["timeFrom"], "7d");
+}
+
 #[test]
 fn a_pod_keeps_its_line_when_it_is_replaced() {
     let series = [

@@ -45,7 +45,8 @@ fn a_key_without_a_value_has_its_default() {
 
 #[test]
 fn null_removes_a_default_of_the_pod() {
-    let rendered = objects(&Helm::Four.template(Chart::Operator, &["--set", "resources.limits=null,nodeSelector=null"]).unwrap());
+    let rendered =
+        objects(&Helm::Four.template(Chart::Operator, &["--set", "resources.limits=null,nodeSelector=null"]).unwrap());
     let pod = &only(&rendered, "Deployment")["spec"]["template"]["spec"];
     assert_eq!([&pod["nodeSelector"], &pod["containers"][0]["resources"]["limits"]], [&Value::Null; 2]);
 }

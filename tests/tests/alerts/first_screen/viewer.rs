@@ -88,7 +88,8 @@ impl Viewer {
                 if panel["type"] == "stat" {
                     screen.insert(query.panel, stat(&panel["fieldConfig"]["defaults"], figure));
                 } else if let Some(rate) = figure {
-                    let area = (rate * f64::from(WINDOW_SECONDS) * 100.0).round() / 100.0;
+                    assert_eq!(panel["fieldConfig"]["defaults"]["unit"], "opm", "per minute");
+                    let area = (rate / 60.0 * f64::from(WINDOW_SECONDS) * 100.0).round() / 100.0;
                     screen.insert(format!("{}: {}", query.panel, query.legend), (area.to_string(), String::new()));
                 }
             }
