@@ -148,6 +148,11 @@ impl OpenDj {
         );
     }
 
+    /// Takes the database away or gives it back, as `rebuild-index --rebuildAll` does while the server runs.
+    pub fn set_online(&self, is_online: bool) {
+        self.replace("ds-cfg-backend-id=userRoot,cn=Backends,cn=config", &[("ds-cfg-enabled", &is_online.to_string())]);
+    }
+
     /// Makes the two servers replicate both ways, beginning with the entries of this one.
     pub fn replicate_with(&self, other: &Self) {
         let command = |subcommand| {

@@ -29,6 +29,8 @@ fn an_empty_section_gets_a_warning_unless_it_turns_off_that_of_an_earlier_file()
 #[test]
 fn a_protection_without_a_value_or_in_shadow_mode_gets_a_warning() {
     for (text, expected) in [
+        (format!("{BASE}cache:\n  mode:\n"), "cache.mode: it has no value"),
+        (BASE.replace("name: a,", "name: a, cacheMode: ,"), "listeners[0].cacheMode: it has no value"),
         (format!("{BASE}admin:\n  tokenFile:\n"), "admin.tokenFile: it has no value"),
         (BASE.replace("name: a,", "name: a, requireTLS: ,"), "listeners[0].requireTLS: it has no value"),
         (BASE.replace("name: b,", "name: b, tls: ,"), "upstreams[0].tls: it has no value"),

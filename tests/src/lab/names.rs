@@ -57,6 +57,8 @@ pub enum Manner {
 struct Zone {
     manner: Mutex<Manner>,
     names: Mutex<HashMap<String, Records>>,
+    /// Instead of [`TTL_SECONDS`].
+    ttl_seconds: Mutex<Option<u32>>,
     questions: AtomicU64,
     ended: AtomicBool,
 }
@@ -108,6 +110,10 @@ impl Names {
     /// `name` does not exist.
     pub fn remove(&self, name: &str) {
         self.zone.names.lock().remove(name);
+    }
+
+    pub fn set_ttl(&self, seconds: u32) {
+        *self.zone.ttl_seconds.lock() = Some(seconds);
     }
 
     pub fn set_manner(&self, manner: Manner) {
@@ -201,7 +207,7 @@ impl Zone {
                 answer.extend([0xC0, 12]);
                 answer.extend(kind.to_be_bytes());
                 answer.extend([0, 1]);
-                answer.extend(TTL_SECONDS.to_be_bytes());
+                answer.extend(self.ttl_seconds.lock().unwrap_or(TTL_SECONDS).to_be_bytes());
                 answer.extend(u16::try_from(data.len()).ok()?.to_be_bytes());
                 answer.extend(data);
             }

@@ -7,7 +7,9 @@ mod elsewhere;
 #[path = "../every_directory/mod.rs"]
 mod every_directory;
 mod look_through_limit;
+mod maintenance;
 mod not_poisoned;
+mod obstacles;
 mod own_identity;
 mod sharing;
 mod transparent;

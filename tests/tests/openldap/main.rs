@@ -34,6 +34,7 @@ mod manual;
 mod misleading_answers;
 mod mistakes;
 mod not_poisoned;
+mod obstacles;
 mod outage;
 mod password_changes;
 mod password_checker;

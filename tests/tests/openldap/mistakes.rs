@@ -108,6 +108,21 @@ fn each_mistake_is_reported_with_its_remedy() {
 }
 
 #[test]
+fn a_server_that_demands_a_certificate_of_the_proxy_is_told_by_the_field_for_it() {
+    for tls in [TlsOffer::All, TlsOffer::Version12] {
+        let slapd = Slapd::start(&Settings { demands_certificates: true, tls, ..Settings::default() });
+        let ca_file = slapd.authority().ca_file.display();
+        for (server, mode) in [(slapd.ldaps(), "LDAPS"), (slapd.start_tls(), "StartTLS")] {
+            let port = server.socket_address().port();
+            fails(
+                &format!("host: localhost, port: {port}, tls: {{mode: {mode}, caFile: {ca_file}}}"),
+                &["tls.certificateFile"],
+            );
+        }
+    }
+}
+
+#[test]
 fn what_contradicts_itself_is_a_bad_configuration() {
     let (status, output) = check("host: a, tls: {mode: LDAPS, caFile: ca.pem, pinnedCertificateFile: dc1.pem}", 60);
     assert_eq!(status, Some(2), "{output}");

@@ -173,6 +173,26 @@ mod slow {
 
     use super::*;
 
+    /// Needs root, whom only a read-only mount keeps from writing.
+    #[test]
+    fn a_folder_that_cannot_be_written_is_told_before_the_first_write() {
+        let site = Site::new(Slapd::shared());
+        let folder = site.files.path().display();
+        let mount = format!("mount --bind -o ro {folder} {folder}");
+        let script =
+            format!("#!/bin/sh\nexec unshare -m sh -c '{mount} && exec \"$0\" \"$@\"' {:?} \"$@\"\n", binary());
+        let program = site.files.join("on-read-only-disk");
+        // Another process writes the program: one that a thread of this test forks meanwhile would keep it busy.
+        process::run(Command::new("install").arg(site.files.write("script", script)).arg(&program));
+        let proxy = site.configuration.clone().program(&program).start();
+        let status = process::run(Command::new(binary()).args(["status", "--admin", &proxy.admin_url()]));
+        let check = process::run(Command::new(&program).args(["check", "--connect", "--config"]).arg(proxy.file()));
+        for said in [status, check] {
+            let is_told = |line: &str| line.to_lowercase().starts_with("warn") && line.contains("cannot be written");
+            assert!(said.lines().any(is_told), "{said}");
+        }
+    }
+
     #[test]
     #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
     fn each_release_and_this_build_read_each_other() {

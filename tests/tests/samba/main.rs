@@ -11,6 +11,7 @@ mod every_directory;
 mod help_desk;
 mod names;
 mod not_poisoned;
+mod obstacles;
 mod read_only;
 mod referrals;
 mod session_identity;

@@ -174,7 +174,7 @@ impl Diagnosis<'_> {
             Case::Open(seen) => about(seen, who),
             Case::Unknown(unknown, seen) => match (self.last_answer, seen) {
                 (None, _) if matches!(unknown, Unknown::Unsure(_)) && self.account.shows_locks() => {
-                    [one("Look at the account in the directory. It is not locked."), about(seen, who)].concat()
+                    [one("Look at the account in the directory."), about(seen, who)].concat()
                 }
                 (None, _) => {
                     [one("Look at the account in the directory, and unlock it if it is locked."), about(seen, who)]

@@ -1,5 +1,6 @@
 //! What the help desk knows outlives the members that have counted it, and a loss is admitted.
 
+mod caveats;
 mod site;
 
 use std::thread::sleep;

@@ -3,4 +3,5 @@
 mod differential;
 mod discovery;
 mod late_survey;
+mod moved_server;
 mod names;

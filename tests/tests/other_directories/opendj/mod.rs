@@ -2,6 +2,7 @@
 
 mod accounts;
 mod large_site;
+mod maintenance;
 mod policies;
 mod replication;
 mod site;

@@ -2,12 +2,16 @@
 //!
 //! The proxies see the policies of all accounts, so these tests must run one at a time.
 
-use bindproxy_tests::guessing::{OWNER, RIGHT, guess, login_from, start};
+use std::thread::sleep;
+use std::time::Duration;
+
+use bindproxy_tests::guessing::{GUESSER, OWNER, RIGHT, guess, login_from, start};
 use bindproxy_tests::opendj::DEFAULT_POLICY;
+use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::{front, reading, request};
 
 use super::SERVER;
-use super::site::{Site, says_safe, settle};
+use super::site::{Site, WRITTEN_POLICY, says_safe, settle};
 
 const ASSIGNED: &str = "ds-pwp-password-policy-dn";
 
@@ -97,6 +101,9 @@ fn guesses_do_not_lock_the_account_behind_pass_through_authentication() {
     let dn = SERVER.add_user("with-pass-through", "unused", &[(ASSIGNED, policy), ("seeAlso", &behind)]);
     let proxy = site.start();
     assert!(!says_safe(&proxy));
+    let (status, output) = reading::check(&proxy);
+    assert_eq!(status, Some(1), "{output}");
+    assert!(output.contains("guesses can lock it at the other directory") && !output.contains("aci:"), "{output}");
     assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0);
     for round in 0..4 {
         guess(&proxy.endpoint(), &dn, round * 3..round * 3 + 3);
@@ -105,4 +112,48 @@ fn guesses_do_not_lock_the_account_behind_pass_through_authentication() {
     assert_eq!(SERVER.failures(&behind), 2);
     assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0);
     delete(&dn);
+}
+
+#[test]
+#[ignore = "needs a server that `make directories` installs"]
+fn fast_guesses_do_not_stop_the_application_of_an_exempt_account() {
+    let site = Site::new(&SERVER, "reader-of-exemption");
+    let dn = SERVER.add_user("exempt-service", RIGHT, &[(ASSIGNED, &SERVER.add_policy("Exempt", &[]))]);
+    let policy = format!("{WRITTEN_POLICY}, coversHidden: true");
+    let proxy = start(&site.directory_alone().section("softLockout", "").section("lockoutPolicy", &policy));
+    settle();
+    assert_eq!(login_from(GUESSER, &proxy.endpoint(), &dn, RIGHT), 0);
+    for number in 0..60 {
+        guess(&proxy.endpoint(), &dn, number..number + 1);
+        sleep(Duration::from_millis(200));
+    }
+    assert_eq!([SERVER.endpoint(), proxy.endpoint()].map(|front| login_from(GUESSER, &front, &dn, RIGHT)), [0; 2]);
+    delete(&dn);
+}
+
+#[test]
+#[ignore = "needs a server that `make directories` installs"]
+fn an_idle_lock_is_explained_although_no_attribute_shows_it() {
+    let site = Site::new(&SERVER, "reader-of-idle-locks");
+    SERVER.replace(&site.reader, &[("ds-privilege-name", "config-read")]);
+    let settings = [
+        ("ds-cfg-idle-lockout-interval", "2 s"),
+        ("ds-cfg-last-login-time-attribute", "ds-pwp-last-login-time"),
+        ("ds-cfg-last-login-time-format", "yyyyMMddHHmmss'Z'"),
+    ];
+    let policy = SERVER.add_policy("Idle", &settings);
+    let read = (start(&site.directory_alone()), "had not been used for too long", "time of the last login");
+    let answered = (Configuration::in_front_of(&SERVER.endpoint()).start(), "was locked", "unlock");
+    for (number, (proxy, reason, advice)) in [read, answered].iter().enumerate() {
+        let dn = SERVER.add_user(&format!("idle{number}"), RIGHT, &[(ASSIGNED, &policy)]);
+        settle();
+        assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 49);
+        let (_, explained) = reading::ask(proxy, &dn);
+        assert!(explained["sentence"].to_string().contains(reason), "{explained}");
+        assert!(explained["nextSteps"].to_string().contains(advice), "{explained}");
+        SERVER.replace(&dn, &[("ds-pwp-last-login-time", "20990101000000Z")]);
+        assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0);
+        assert!(!reading::ask(proxy, &dn).1["sentence"].to_string().contains(reason));
+        delete(&dn);
+    }
 }

@@ -1,0 +1,41 @@
+//! What OpenLDAP can put before the right password.
+
+use crate::every_directory::obstacles::{Obstacle, assert_advice_works, clear, reset, set};
+
+const LONG_AGO: &str = "20200101000000Z";
+/// OpenLDAP has one answer for a lock and for the times in which an account may not be used.
+const LOCKED: [&str; 2] = ["because the account was locked", "unlock"];
+
+#[test]
+fn the_advice_for_each_obstacle_lets_the_owner_in() {
+    assert_advice_works(&[
+        Obstacle {
+            user: "aged",
+            put_up: &|dn| set(dn, "pwdChangedTime", LONG_AGO),
+            read: ["has expired.", "reset it"],
+            answered: ["because the password had expired", "reset it"],
+            remove: &reset,
+        },
+        Obstacle {
+            user: "ended",
+            put_up: &|dn| set(dn, "pwdEndTime", LONG_AGO),
+            read: ["has expired", "administrator"],
+            answered: LOCKED,
+            remove: &|dn| clear(dn, "pwdEndTime"),
+        },
+        Obstacle {
+            user: "not-begun",
+            put_up: &|dn| set(dn, "pwdStartTime", "20990101000000Z"),
+            read: ["in at this time", "first day"],
+            answered: LOCKED,
+            remove: &|dn| clear(dn, "pwdStartTime"),
+        },
+        Obstacle {
+            user: "barred",
+            put_up: &|dn| set(dn, "pwdAccountLockedTime", "000001010000Z"),
+            read: ["is disabled", "administrator"],
+            answered: LOCKED,
+            remove: &|dn| clear(dn, "pwdAccountLockedTime"),
+        },
+    ]);
+}

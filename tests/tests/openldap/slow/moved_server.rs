@@ -1,0 +1,89 @@
+//! The only server gets another address, as a container does.
+
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
+
+use bindproxy_tests::forwarder::{Forwarder, State};
+use bindproxy_tests::lab::names::{Manner, Names};
+use bindproxy_tests::ports;
+use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::Slapd;
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait;
+use socket2::{Domain, Socket, Type};
+
+const HOST: &str = "ldap.corp.test";
+const PORT: u16 = 10_389;
+/// What the manual promises.
+const FOUND_WITHIN: Duration = Duration::from_secs(10);
+
+struct Site {
+    names: Names,
+    proxy: Proxy,
+    server: Forwarder,
+    user: String,
+    _files: Scratch,
+}
+
+/// Lets the directory appear at a new address, which DNS has at once.
+fn move_server(names: &Names) -> Forwarder {
+    let address = SocketAddr::from((ports::free_loopback(&[PORT]), PORT));
+    let server = Forwarder::start_at(address, Slapd::shared().endpoint().socket_address());
+    names.set_addresses(HOST, vec![address.ip()]);
+    server
+}
+
+/// The kernel drops further connections to a listener whose queue is full.
+fn swallow_connections(address: SocketAddr) -> (Socket, Option<TcpStream>) {
+    let listener = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+    listener.set_reuse_address(true).unwrap();
+    listener.set_reuse_port(true).unwrap();
+    listener.bind(&address.into()).unwrap();
+    listener.listen(0).unwrap();
+    (listener, TcpStream::connect_timeout(&address, Duration::from_secs(1)).ok())
+}
+
+impl Site {
+    fn start(user: &str) -> Self {
+        let name_server = ports::free_loopback(&[53]);
+        let names = Names::start(name_server);
+        names.set_ttl(600);
+        let server = move_server(&names);
+        let files = Scratch::new("moved");
+        let user = Slapd::shared().add_user(user, "right");
+        let proxy = Configuration::default()
+            .resolv_conf(&files.write("resolv.conf", format!("nameserver {name_server}\n")))
+            .written_upstream(&format!("name: only, host: {HOST}, port: {PORT}, insecureAllowCleartext: true"))
+            .start();
+        assert_eq!(login(&proxy.endpoint(), &user, "right"), 0);
+        Self { names, proxy, server, user, _files: files }
+    }
+
+    fn logs_in(&self) -> bool {
+        login(&self.proxy.endpoint(), &self.user, "right") == 0
+    }
+}
+
+#[test]
+fn logins_follow_it_long_before_the_cached_answer_expires() {
+    for (user, swallows) in [("moved-refusing", false), ("moved-swallowing", true)] {
+        let site = Site::start(user);
+        site.server.set(State::Refused);
+        let _black_hole = swallows.then(|| swallow_connections(site.server.address()));
+        let _moved = move_server(&site.names);
+        wait::until_true("a login", FOUND_WITHIN, || site.logs_in());
+        assert!((0..10).all(|_| site.logs_in()));
+    }
+}
+
+#[test]
+fn a_restart_while_the_name_server_is_silent_keeps_the_cached_answer() {
+    let site = Site::start("restarted-in-silence");
+    site.names.set_manner(Manner::Silent);
+    site.server.set(State::Refused);
+    assert!(!site.logs_in());
+    site.server.set(State::Open);
+    wait::until_true("a login", FOUND_WITHIN, || site.logs_in());
+    assert!(!site.proxy.log().contains("DNS fails"), "{}", site.proxy.log());
+}
