@@ -27,14 +27,16 @@ cache:
   keyFile: hash.key
   # With hash.key, this file lets a thief test guesses of present passwords. Keep it out of backups.
   stateFile: /var/lib/bindproxy/failures
-# The account with which the proxy reads locks and password changes. `bindproxy check --connect`
-# prints the ACI that it needs.
+# The account with which the proxy reads locks and password changes. Give it `ds-privilege-name: config-read`, so that
+# it sees the password policies. `bindproxy check --connect` prints the ACI that it needs on the suffix.
 directory:
   bindDN: 'cn=bindproxy,ou=services,dc=example,dc=org'
   passwordFile: directory.password
-# The Default Password Policy: its lockout-failure-count, lockout-failure-expiration-interval and lockout-duration.
-# 0 seconds means for ever, here as there.
-lockoutPolicy: {maxFailures: 5, windowSeconds: 0, lockoutSeconds: 0}
+  # By this, the proxy skips a server whose backend is offline.
+  baseDNs: ['dc=example,dc=org']
+# Without config-read, and only if all accounts have the Default Password Policy: its lockout-failure-count,
+# lockout-failure-expiration-interval and lockout-duration. 0 seconds means for ever, here as there.
+# lockoutPolicy: {maxFailures: 5, windowSeconds: 0, lockoutSeconds: 0}
 # Holds guesses back before they lock an account, and leaves two failures for logins that come another way.
 softLockout: {reserve: 2}
 # The help desk signs in at https://THIS-HOST:8443 with its own accounts. Adding or moving the page needs a restart.

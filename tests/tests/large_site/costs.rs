@@ -31,7 +31,9 @@ pub(crate) fn per_bind<T>(what: &str, site: &Site, slapd: &Slapd, binds: usize, 
 
 /// Prints the memory of the largest member after the next write of a state file. Returns its peak, in MB.
 pub(crate) fn memory(what: &str, site: &Site) -> f64 {
-    site.wait_for_a_state_file();
+    if site.has_state_files {
+        site.wait_for_a_state_file();
+    }
     let most = |bytes: fn(&Member) -> u64| site.members.iter().map(bytes).max().expect("a member") as f64 / 1e6;
     let resident = most(|member| member.proxy.process().resident_bytes());
     let peak = most(|member| member.proxy.process().peak_resident_bytes());

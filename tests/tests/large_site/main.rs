@@ -12,5 +12,6 @@ mod flood;
 mod help_desk;
 mod options;
 mod phones;
+mod pods;
 mod site;
 mod story;

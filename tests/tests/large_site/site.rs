@@ -25,6 +25,7 @@ const MAX_WAIT_FOR_STATE_FILE: Duration = Duration::from_secs(900);
 
 pub(crate) struct Site {
     pub(crate) members: Vec<Member>,
+    pub(crate) has_state_files: bool,
     typing_errors: Cell<usize>,
     _certificates: Scratch,
 }
@@ -32,14 +33,23 @@ pub(crate) struct Site {
 impl Site {
     /// `cache_fields` are further fields of `cache`.
     pub(crate) fn start(slapd: &Slapd, size: usize, cache_fields: &str) -> Self {
+        Self::of(slapd, size, cache_fields, true)
+    }
+
+    /// Starts three members without a state file, as the pods of a BindProxy are.
+    pub(crate) fn of_pods(slapd: &Slapd) -> Self {
+        Self::of(slapd, 3, "", false)
+    }
+
+    fn of(slapd: &Slapd, size: usize, cache_fields: &str, has_state_files: bool) -> Self {
         let certificates = Scratch::new("large-site");
         let cluster = Cluster::new(certificates.path(), "large-site", size);
         let members: Vec<Member> = std::thread::scope(|scope| {
-            let start = |member| scope.spawn(move || Member::start(slapd, &member, cache_fields));
+            let start = |member| scope.spawn(move || Member::start(slapd, &member, cache_fields, has_state_files));
             let starting: Vec<_> = (0..size).map(|number| start(cluster.member(number))).collect();
             starting.into_iter().map(|thread| thread.join().expect("a member has not started")).collect()
         });
-        let site = Self { members, typing_errors: Cell::new(0), _certificates: certificates };
+        let site = Self { members, has_state_files, typing_errors: Cell::new(0), _certificates: certificates };
         site.wait_until_whole();
         site
     }
@@ -99,13 +109,15 @@ impl Member {
     const AUDIT_FILE: &str = "audit.json";
     const STATE_FILE: &str = "state";
 
-    fn start(slapd: &Slapd, member: &MemberConfig, cache_fields: &str) -> Self {
+    fn start(slapd: &Slapd, member: &MemberConfig, cache_fields: &str, has_state_file: bool) -> Self {
         let files = Scratch::new("member");
         let page = ports::free_address();
         let password_file = files.write("directory.password", STAFF_PASSWORD);
+        let state_file =
+            if has_state_file { format!("stateFile: {:?}, ", files.join(Self::STATE_FILE)) } else { String::new() };
         let without_audit = Configuration::in_front_of(&slapd.endpoint())
             .argument(&format!("--workers={WORKERS}"))
-            .member(member, &format!("stateFile: {:?}, {cache_fields}", files.join(Self::STATE_FILE)))
+            .member(member, &format!("{state_file}{cache_fields}"))
             .section("directory", &format!("bindDN: '{}', passwordFile: {password_file:?}", Slapd::dn(READER)))
             .section("softLockout", "")
             .section("statusPage", &format!("address: '{page}', login: {{viewers: '(uid={HELP_DESK})'}}"));
