@@ -157,6 +157,7 @@ fn the_files_of_all_releases_keep_the_passwords_of_names_in_each_script() {
         (true, of!("66ea475", 1_798_665_830_121)),
         (true, of!("8871b47", 1_798_701_697_150)),
         (true, of!("085b858", 1_798_737_938_150)),
+        (true, of!("3f1c207", 1_798_786_573_150)),
     ] {
         assert_eq!(cache.export(0, 1_000, now).facts.len(), facts.len());
         for user in ["Olga", "Özlem", "Иван Петров", "Ann  Lee"] {
