@@ -138,6 +138,13 @@ impl<D: Driver> FlowContext<'_, D> {
                 },
             },
         };
+        // Another thread may have found the account a moment ago. Screen before the lock: a bind that waited for its
+        // turn with the lock would hold up the guesses before it, and with them every login of the account.
+        if self.flow.admission.screened.is_none()
+            && let Some(step) = record_key.account().and_then(|account| self.screen(account, false))
+        {
+            return step;
+        }
         let (password, record) = (self.select_record(record_key), self.cache.record(record_key));
         let is_good = self.evidence_before_read(&record, password).is_good();
         self.flow.admission.is_good = is_good;
