@@ -204,7 +204,20 @@ pub async fn connect_for_client(
 ) -> Result<UpstreamConnection, CheckError> {
     let deadline = dialer.clock.now().after(limit);
     let addresses = dialer.addresses_for_client(target, limit).await?;
-    connect_to_one_of(addresses, dialer, target, targets, options, head_start, dialer.clock.now().until(deadline)).await
+    let connect = |addresses: Vec<Arc<Address>>| {
+        connect_to_one_of(addresses, dialer, target, targets, options, head_start, dialer.clock.now().until(deadline))
+    };
+    // The first attempt goes on meanwhile: some name servers give another address for every question, and a server that
+    // is slow would never be reached.
+    let after_move = async {
+        let new_addresses = dialer.wait_for_move(target, &addresses).await;
+        Box::pin(connect(new_addresses)).await
+    };
+    tokio::select! {
+        biased;
+        opened = connect(addresses.clone()) => opened,
+        Ok(connection) = after_move => Ok(connection),
+    }
 }
 
 /// Like [`connect_for_client`], with these addresses of the server.

@@ -151,6 +151,19 @@ impl Dialer {
         self.addresses(target, if is_known { MAX_WAIT_FOR_KNOWN_NAME.min(limit / 2) } else { limit }).await
     }
 
+    /// Returns the addresses of `target` as soon as its name leads to none of `former`.
+    pub async fn wait_for_move(&self, target: &Target, former: &[Arc<Address>]) -> Vec<Arc<Address>> {
+        let is_new = |address: &Arc<Address>| former.iter().all(|known| known.socket != address.socket);
+        loop {
+            tokio::time::sleep(HANGS_AFTER).await;
+            if let Ok(present) = self.addresses(target, HANGS_AFTER).await
+                && present.iter().all(is_new)
+            {
+                return present;
+            }
+        }
+    }
+
     /// Opens a connection to one address of `target` before `deadline`. `limit` is for the error's text.
     pub async fn connect_at(
         &self,
