@@ -35,7 +35,7 @@ pub use self::state_file::state_file;
 pub type Check = fn(&[u8]);
 
 /// All checks, by the name of the fuzz target, which is also the corpus folder.
-pub const CHECKS: [(&str, Check); 17] = [
+pub const CHECKS: [(&str, Check); 18] = [
     ("frame", frame),
     ("bind_request", bind_request),
     ("result", result),
@@ -49,6 +49,7 @@ pub const CHECKS: [(&str, Check); 17] = [
     ("saved_file", saved_file),
     ("proxy_protocol", proxy_protocol),
     ("cluster_frame", cluster_frame),
+    ("introductions", introductions),
     ("account", account),
     ("api_query", api_query),
     ("status_page", status_page),
@@ -384,6 +385,9 @@ pub fn cluster_frame(data: &[u8]) {
     match &message {
         Message::Unknown(kind) => return assert_eq!(data.first(), Some(kind)),
         Message::Facts { facts, .. } | Message::SnapshotPart { facts, .. } => assert!(facts.len() * 8 <= data.len()),
+        Message::Introductions(members) => {
+            assert!(members.len() <= wire::MAX_INTRODUCTIONS && members.len() * 26 <= data.len());
+        }
         Message::Leaves { leaves, .. } | Message::Want { leaves, .. } => {
             let fingerprints: usize = leaves.iter().map(|leaf| leaf.fingerprints.len()).sum();
             assert!(leaves.len() * 6 + fingerprints * 8 <= data.len());
@@ -394,4 +398,12 @@ pub fn cluster_frame(data: &[u8]) {
     wire::encode(&message, &mut out).unwrap();
     assert_eq!(wire::frame_length(&out), Ok(Some(out.len())));
     assert_eq!(wire::decode(&out[wire::LENGTH_FIELD_BYTES..]), Ok(message));
+}
+
+/// The body of a list of introductions: whatever it holds, it is no error, which would close the connection.
+pub fn introductions(data: &[u8]) {
+    let mut frame = [&[0x9A, 0], data].concat();
+    frame.truncate(wire::MAX_FRAME_BYTES);
+    assert!(matches!(wire::decode(&frame), Ok(Message::Introductions(_) | Message::Unknown(_))));
+    cluster_frame(&frame);
 }

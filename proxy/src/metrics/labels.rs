@@ -435,6 +435,8 @@ closed_label! {
         Update = "update",
         /// Answers to searches, and the writes that remove them.
         Searches = "searches",
+        /// The addresses of further members.
+        Introductions = "introductions",
         /// A kind of a later version, which is skipped.
         Unknown = "unknown",
     }

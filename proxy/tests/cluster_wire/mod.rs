@@ -2,6 +2,7 @@
 
 mod golden;
 mod hostile;
+mod introductions;
 mod later_versions;
 mod round_trip;
 mod samples;

@@ -10,6 +10,7 @@ mod faults;
 mod fixture;
 mod forged;
 mod guessing;
+mod introductions;
 mod ipv6;
 mod killed_holder;
 mod laboratory;

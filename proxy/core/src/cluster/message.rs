@@ -1,5 +1,6 @@
 //! The messages between members. `wire` encodes them.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use crate::search_cache::update::SearchUpdate;
@@ -23,6 +24,8 @@ pub(crate) const GUESS_LIMIT: u64 = 8;
 pub(crate) const RESTORING: u64 = 16;
 /// The bit of a member that counts prevented lockouts together with the others, and takes over their statistics.
 pub const STATISTICS: u64 = 32;
+/// The bit of a member that understands [`Message::Introductions`].
+pub const INTRODUCTIONS: u64 = 64;
 
 /// One run of a member: a random number, new at every start, so that a restarted pod is never confused with its
 /// previous run.
@@ -134,6 +137,13 @@ pub struct Leaf {
     pub index: u16,
     /// In ascending order.
     pub fingerprints: Vec<u64>,
+}
+
+/// Says where a member can probably be dialled. Only its certificate proves that it is one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Introduction {
+    pub node: NodeId,
+    pub address: SocketAddr,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -269,6 +279,8 @@ pub enum Message {
         sent: Tick,
         update: SearchUpdate,
     },
-    /// A message of a kind that this version does not know and may skip.
+    /// The other members that the sender is connected with.
+    Introductions(Vec<Introduction>),
+    /// A message that this version cannot read and may skip.
     Unknown(u8),
 }

@@ -67,7 +67,9 @@ async fn greet(greeting: Greeting, stream: TcpStream, address: SocketAddr, displ
     };
     drop(greeting);
     match greeted {
-        Ok(greeted) => serve::run(&mesh, Direction::Accepted, address, greeted).await,
+        Ok(greeted) => {
+            serve::run(&mesh, Direction::Accepted, address, greeted).await;
+        }
         Err(error) => {
             let rejection = error.rejection();
             if let Some(rejection) = rejection {

@@ -157,19 +157,23 @@ async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) {
     let greeted = tokio::time::timeout(mesh.greeting_timeout(), greeting::dial(mesh, address)).await;
     match greeted.unwrap_or(Err(GreetingError::Timeout)) {
         Ok(greeted) => {
-            mesh.plan.borrow_mut().linked(address);
             let node = greeted.hello.node;
-            serve::run(mesh, Direction::Dialled, address, greeted).await;
+            mesh.plan.borrow_mut().linked(address, node);
+            let parting = serve::run(mesh, Direction::Dialled, address, greeted).await;
             if mesh.is_incompatible(node) {
                 mesh.plan.borrow_mut().failed(address, Failure::Incompatible, mesh.process_now(), &mut rand::rng());
             } else {
-                mesh.plan.borrow_mut().lost(address, mesh.process_now(), &mut rand::rng());
+                mesh.plan.borrow_mut().lost(address, parting, mesh.process_now(), &mut rand::rng());
             }
             mesh.ask_again.notify_one();
         }
         Err(error) => {
             let failure = error.failure();
+            let is_expected = mesh.plan.borrow().expects_member(address);
             match failure {
+                _ if !is_expected => {
+                    tracing::debug!(%address, %error, "found no member at an address that is not listed")
+                }
                 Failure::NotAMember => {
                     if let Some(rejection) = error.rejection() {
                         mesh.metrics().rejected(rejection);
@@ -190,7 +194,7 @@ async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) {
                     );
                 }
                 Failure::Unreachable => tracing::debug!(%address, %error, "cannot reach a member"),
-                Failure::Myself | Failure::Alias => {
+                Failure::Myself | Failure::Hairpin | Failure::Alias => {
                     tracing::debug!(%address, %error, "an address leads to this process or to a connected member")
                 }
             }

@@ -9,7 +9,7 @@ use bindproxy_core::cluster::event::Direction;
 use bindproxy_core::cluster::message::{Hello, HelloRefusal, Message};
 use bindproxy_core::cluster::wire::{self, DecodeError, EncodeError};
 use thiserror::Error;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::Mesh;
@@ -56,6 +56,8 @@ pub(super) enum GreetingError {
     Refused(HelloRefusal),
     #[error("the member is already connected")]
     Alias,
+    #[error("the address is translated, and has led back to this process")]
+    Hairpin,
 }
 
 impl GreetingError {
@@ -76,6 +78,7 @@ impl GreetingError {
             | Self::Refused(HelloRefusal::TooMany | HelloRefusal::Other(_)) => Failure::Unreachable,
             Self::Refused(HelloRefusal::Myself) => Failure::Myself,
             Self::Alias => Failure::Alias,
+            Self::Hairpin => Failure::Hairpin,
         }
     }
 
@@ -94,7 +97,8 @@ impl GreetingError {
             | Self::Closed
             | Self::Unwritable(_)
             | Self::Refused(HelloRefusal::Myself | HelloRefusal::Other(_))
-            | Self::Alias => None,
+            | Self::Alias
+            | Self::Hairpin => None,
         }
     }
 }
@@ -110,6 +114,7 @@ pub(super) struct Greeted<S> {
 pub(super) async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) -> Result<Greeted<impl Stream>, GreetingError> {
     let stream = TcpStream::connect(address).await.map_err(GreetingError::Connect)?;
     prepare(&stream).map_err(GreetingError::Connect)?;
+    let is_own_address = stream.local_addr()?.ip() == address.ip();
     let connector = tokio_rustls::TlsConnector::from(mesh.tls().client.clone());
     let mut stream = connector.connect(peer_server_name(), stream).await.map_err(tls_error)?;
     let mine = mesh.hello();
@@ -123,6 +128,7 @@ pub(super) async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) -> Result<Greeted
             }
             Ok(Greeted { stream, hello, unread })
         }
+        Message::Refused(HelloRefusal::Myself) if !is_own_address => Err(GreetingError::Hairpin),
         Message::Refused(refusal) => Err(GreetingError::Refused(refusal)),
         _ => Err(GreetingError::NoGreeting),
     }
@@ -143,13 +149,19 @@ pub(super) async fn answer(
         .map_err(tls_error)?;
     on_client_hello();
     let mut stream = handshake.into_stream(mesh.tls().server.clone()).await.map_err(tls_error)?;
-    let (greeting, unread) = receive_message(mesh, &mut stream).await?;
+    let (greeting, mut unread) = receive_message(mesh, &mut stream).await?;
     let Message::Hello(hello) = greeting else { return Err(GreetingError::NoGreeting) };
     let mine = mesh.hello();
     let refusal = agree(mesh, &mine, &hello).err().or_else(|| mesh.has_no_room().then_some(HelloRefusal::TooMany));
     match refusal {
         None => {
             send_message(mesh, &mut stream, &Message::Hello(mine)).await?;
+            // A member that dials a second address of this one, such as that of a Service, hangs up when it reads the
+            // greeting. So a connection replaces the one in use only after the member has sent something more on it.
+            let is_second = mesh.is_linked(hello.node, Direction::Accepted);
+            if is_second && unread.is_empty() && stream.read_buf(&mut unread).await? == 0 {
+                return Err(GreetingError::Alias);
+            }
             Ok(Greeted { stream, hello, unread })
         }
         Some(refusal) => {

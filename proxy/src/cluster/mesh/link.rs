@@ -2,11 +2,12 @@
 
 use std::cell::Cell;
 use std::io;
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
 use bindproxy_core::cluster::event::{Direction, LinkId};
-use bindproxy_core::cluster::message::{Message, NodeId};
+use bindproxy_core::cluster::message::{Hello, MemberPhase, Message, NodeId};
 use bindproxy_core::cluster::wire::{self, DecodeError};
 use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
@@ -54,6 +55,11 @@ pub(super) struct Link {
     pub(super) node: NodeId,
     /// The member's name, for the log.
     pub(super) name: String,
+    /// The bits of its [`Hello::features`].
+    pub(super) features: u64,
+    /// Where it seems to listen: the address of the other end, with the port of its greeting.
+    pub(super) listens: SocketAddr,
+    pub(super) has_said_goodbye: Cell<bool>,
     pub(super) outbox: Outbox,
     /// The time of the first ping since the other side last sent something.
     pub(super) unanswered: Cell<Option<ProcessTick>>,
@@ -67,12 +73,21 @@ pub(super) struct Link {
 }
 
 impl Link {
-    pub(super) fn new(id: LinkId, direction: Direction, node: NodeId, name: String, now: ProcessTick) -> Rc<Self> {
+    pub(super) fn new(
+        id: LinkId,
+        direction: Direction,
+        hello: &Hello,
+        other_end: SocketAddr,
+        now: ProcessTick,
+    ) -> Rc<Self> {
         Rc::new(Self {
             id,
             direction,
-            node,
-            name,
+            node: hello.node,
+            name: hello.name.clone(),
+            features: hello.features,
+            listens: SocketAddr::new(other_end.ip().to_canonical(), hello.port),
+            has_said_goodbye: Cell::new(hello.phase == MemberPhase::Leaving),
             outbox: Outbox::default(),
             unanswered: Cell::new(None),
             last_received: Cell::new(now),
@@ -188,6 +203,7 @@ pub(super) fn kind(message: &Message) -> MessageKind {
         Message::Ping { .. } | Message::Pong { .. } => MessageKind::Ping,
         Message::Update { .. } => MessageKind::Update,
         Message::Searches { .. } => MessageKind::Searches,
+        Message::Introductions(_) => MessageKind::Introductions,
         Message::Unknown(_) => MessageKind::Unknown,
     }
 }

@@ -1,8 +1,9 @@
 //! The state that the tasks of the cluster's thread share: the node, its connections, and the requests that wait for
 //! answers.
 //!
-//! It finds members (`discovery`, `dial_plan`), accepts them (`accept`, `admission`), greets them (`greeting`,
-//! `hello`), serves their connections (`serve`, `link`, `outbox`) and performs the node's effects (`perform`).
+//! It finds members (`discovery`, `introductions`, `dial_plan`), accepts them (`accept`, `admission`), greets them
+//! (`greeting`, `hello`), serves their connections (`serve`, `link`, `outbox`) and performs the node's effects
+//! (`perform`).
 
 pub(super) mod accept;
 mod admission;
@@ -11,6 +12,7 @@ pub(super) mod discovery;
 mod greeting;
 mod hello;
 mod incompatible;
+mod introductions;
 mod link;
 mod outbox;
 mod perform;
@@ -251,7 +253,7 @@ impl Mesh {
                     self.asks.borrow_mut().remove(ask);
                 }
                 if matches!(event, NodeEvent::Rotated(_)) {
-                    self.plan.borrow_mut().retry_now(self.process_now());
+                    self.plan.borrow_mut().certificate_changed(self.process_now());
                     self.plan_changed.notify_one();
                 }
                 self.handle(event);

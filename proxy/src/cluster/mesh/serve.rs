@@ -4,24 +4,32 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 
 use bindproxy_core::cluster::event::{Direction, NodeEvent};
-use bindproxy_core::cluster::message::Hello;
 use tokio::io::{AsyncWriteExt as _, ReadHalf, WriteHalf};
 
-use super::Mesh;
+use super::dial_plan::Parting;
 use super::greeting::Greeted;
 use super::link::{CLOSE_TIMEOUT, Frames, Link, LinkEnd, MAX_IDLE_BUFFER_BYTES, Stream, kind};
+use super::{Mesh, introductions};
 use crate::metrics::cluster::{ClusterRejection, MessageDirection};
 
 /// Serves a connection after the greetings, until it ends.
-pub(super) async fn run<S: Stream>(mesh: &Rc<Mesh>, direction: Direction, address: SocketAddr, greeted: Greeted<S>) {
+pub(super) async fn run<S: Stream>(
+    mesh: &Rc<Mesh>,
+    direction: Direction,
+    address: SocketAddr,
+    greeted: Greeted<S>,
+) -> Parting {
     let Greeted { stream, hello, unread } = greeted;
     let id = mesh.next_link();
-    let link = Link::new(id, direction, hello.node, hello.name.clone(), mesh.process_now());
+    let link = Link::new(id, direction, &hello, address, mesh.process_now());
     let caller = match direction {
-        Direction::Accepted => called(mesh, &hello, address),
+        Direction::Accepted => called(mesh, &link),
         Direction::Dialled => None,
     };
     mesh.links.borrow_mut().insert(id, link.clone());
+    if direction == Direction::Accepted {
+        introductions::send(mesh, &link);
+    }
     let gauge = mesh.metrics().links(match direction {
         Direction::Dialled => MessageDirection::Out,
         Direction::Accepted => MessageDirection::In,
@@ -44,22 +52,23 @@ pub(super) async fn run<S: Stream>(mesh: &Rc<Mesh>, direction: Direction, addres
     tracing::debug!(member = %link.name, %address, ?direction, why = %end, "a connection with a member ended");
     // If the node is gone, the process is ending.
     let _ = mesh.report(NodeEvent::Unlinked { link: id }).await;
+    if link.has_said_goodbye.get() { Parting::Goodbye } else { Parting::Silence }
 }
 
 /// Dials back the member that opened a connection, because facts and questions go only over connections that this node
 /// dialled. Returns the address to forget when the connection ends.
-fn called(mesh: &Mesh, hello: &Hello, from: SocketAddr) -> Option<SocketAddr> {
-    let listens = SocketAddr::new(from.ip().to_canonical(), hello.port);
-    let (reached, now) = (mesh.is_linked(hello.node, Direction::Dialled), mesh.process_now());
-    let remembered = mesh.plan.borrow_mut().called(listens, reached, now);
+fn called(mesh: &Mesh, link: &Link) -> Option<SocketAddr> {
+    let reached = mesh.is_linked(link.node, Direction::Dialled);
+    let now = mesh.process_now();
+    let remembered = mesh.plan.borrow_mut().called(link.listens, reached, now);
     if !reached {
         // Its real address may differ from the apparent one, so known addresses are tried again too.
         mesh.plan.borrow_mut().retry_now(now);
         mesh.plan_changed.notify_one();
         mesh.ask_again.notify_one();
-        mesh.count_others();
     }
-    remembered.then_some(listens)
+    mesh.count_others();
+    remembered.then_some(link.listens)
 }
 
 /// Serves a connection until it ends. `unread` came with the greeting.
@@ -80,6 +89,7 @@ async fn read(mesh: &Rc<Mesh>, link: &Link, mut stream: ReadHalf<impl Stream>, u
                 Ok(Some((message, bytes))) => {
                     let metrics = mesh.metrics();
                     metrics.message(MessageDirection::In, kind(&message), bytes);
+                    introductions::on_message(mesh, link, &message);
                     // This waits while the node is behind, so that the queue of the other side fills and not this one.
                     if mesh.report(NodeEvent::Received { link: link.id, message }).await.is_err() {
                         return LinkEnd::Ended("the process ends");

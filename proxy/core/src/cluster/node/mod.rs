@@ -24,8 +24,8 @@ use std::time::Duration;
 use super::event::{Direction, LinkId, MetricEvent, NodeEffect, NodeEvent};
 use super::members::{self, Beat, Member, Members};
 use super::message::{
-    ACCOUNT_RECORDS, GUESS_LIMIT, Hello, KeyIds, LOGIN_SLOTS, MemberPhase, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL,
-    RESTORING, SEARCH_CACHE, STATISTICS,
+    ACCOUNT_RECORDS, GUESS_LIMIT, Hello, INTRODUCTIONS, KeyIds, LOGIN_SLOTS, MemberPhase, Message, NodeId,
+    OLDEST_PROTOCOL, PROTOCOL, RESTORING, SEARCH_CACHE, STATISTICS,
 };
 use super::owners::Owners;
 use super::waiter::Waiter;
@@ -153,7 +153,13 @@ impl Node {
         Hello {
             oldest: OLDEST_PROTOCOL,
             newest: PROTOCOL,
-            features: SEARCH_CACHE | ACCOUNT_RECORDS | LOGIN_SLOTS | GUESS_LIMIT | STATISTICS | restoring,
+            features: SEARCH_CACHE
+                | ACCOUNT_RECORDS
+                | LOGIN_SLOTS
+                | GUESS_LIMIT
+                | STATISTICS
+                | INTRODUCTIONS
+                | restoring,
             cluster: self.settings.cluster.clone(),
             node: self.settings.node,
             name: self.settings.name.clone(),
@@ -229,8 +235,8 @@ impl Node {
             self.recompute_owners(step);
         }
         match message {
-            // Greetings are handled before the node sees the connection, and unknown messages are skipped.
-            Message::Hello(_) | Message::Refused(_) | Message::Unknown(_) => {}
+            // Greetings and introductions concern only the connections, and unknown messages are skipped.
+            Message::Hello(_) | Message::Refused(_) | Message::Introductions(_) | Message::Unknown(_) => {}
             Message::Facts { sent, facts } => {
                 self.align(step, phase, sent);
                 self.receive_facts(step, link, sent, &facts);

@@ -4,7 +4,7 @@ use super::facts::{self, put_verdict, tick};
 use super::member::{hello, keys, phase, phase_code, put_hello, put_keys, refusal, refusal_code};
 use super::reader::{FrameReader, fields, flag, option, put_option, put_records};
 use super::tree::{MAX_SUMS, checked_child_count, leaves, put_leaves, put_sums, sums};
-use super::{DecodeError, EncodeError, MAX_QUERY_BYTES, OPTIONAL, searches};
+use super::{DecodeError, EncodeError, MAX_QUERY_BYTES, OPTIONAL, introductions, searches};
 use crate::cluster::message::{AskId, KeyId, LeaseAnswer, Message, SyncId};
 use crate::search_cache::update::SearchUpdate;
 use crate::store::Conclusion;
@@ -35,6 +35,7 @@ const PONG: u8 = 0x16;
 const UPDATE: u8 = 0x17;
 const SEARCHES_CHANGED: u8 = OPTIONAL | 0x18;
 const SEARCH_ANSWERED: u8 = OPTIONAL | 0x19;
+const INTRODUCTIONS: u8 = OPTIONAL | 0x1A;
 
 /// No flag has a meaning yet.
 const NO_FLAGS: u8 = 0;
@@ -108,6 +109,7 @@ pub(super) fn put(message: &Message, out: &mut Vec<u8>) -> Result<(), EncodeErro
             fields(begin(out, SEARCH_ANSWERED), &[&sent.0.to_le_bytes()])?;
             searches::put_answer(out, answer)
         }
+        Message::Introductions(members) => introductions::put(begin(out, INTRODUCTIONS), members),
         Message::Unknown(_) => Err(EncodeError::Unknown),
     }
 }
@@ -166,6 +168,11 @@ pub(super) fn read(frame: &[u8]) -> Result<Message, DecodeError> {
         UPDATE => Message::Update { phase: phase(reader.u8()?)?, keys: keys(reader)? },
         SEARCHES_CHANGED => Message::Searches { sent: tick(reader.u64()?), update: searches::change(reader)? },
         SEARCH_ANSWERED => Message::Searches { sent: tick(reader.u64()?), update: searches::answer(reader)? },
+        INTRODUCTIONS => match introductions::read(reader) {
+            Ok(members) => Message::Introductions(members),
+            // An error would close the connection, and the two members would share no failures for the sake of a hint.
+            Err(_) => Message::Unknown(kind),
+        },
         unknown if unknown & OPTIONAL != 0 => Message::Unknown(unknown),
         unknown => return Err(DecodeError::Kind(unknown)),
     })

@@ -10,6 +10,7 @@
 mod body;
 mod events;
 mod facts;
+mod introductions;
 mod member;
 mod reader;
 mod searches;
@@ -25,6 +26,8 @@ pub const MAX_FRAME_BYTES: usize = 262_144;
 pub const MAX_PUSH_BYTES: usize = 65_536;
 /// The longest query or reply of the admin API.
 pub const MAX_QUERY_BYTES: usize = 200 * 1024;
+/// The most members that are read of one list of introductions.
+pub const MAX_INTRODUCTIONS: usize = 256;
 
 /// The size of a frame's length field.
 pub const LENGTH_FIELD_BYTES: usize = 4;

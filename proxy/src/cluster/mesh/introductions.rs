@@ -1,0 +1,44 @@
+//! Members introduce each other, so that knowing one of them is enough.
+//!
+//! A Deployment replaces its pods faster than a cached DNS answer expires. The new pods hear only of the old ones, and
+//! without introductions each would be alone once those have gone.
+
+use bindproxy_core::cluster::event::Direction;
+use bindproxy_core::cluster::message::{INTRODUCTIONS, Introduction, MemberPhase, Message};
+use bindproxy_core::cluster::wire::MAX_INTRODUCTIONS;
+
+use super::Mesh;
+use super::link::Link;
+
+/// Tells a member that has called who else has. So of any two callers, the later one hears of the earlier one.
+///
+/// It passes on the addresses from which they called. One that this member has dialled may be that of a Service, which
+/// leads to another pod each time.
+pub(super) fn send(mesh: &Mesh, to: &Link) {
+    if to.features & INTRODUCTIONS == 0 || to.is_busy() {
+        return;
+    }
+    let mut members = Vec::new();
+    for link in mesh.links.borrow().values() {
+        if link.direction == Direction::Accepted && link.node != to.node && !link.has_said_goodbye.get() {
+            members.push(Introduction { node: link.node, address: link.listens });
+        }
+    }
+    members.truncate(MAX_INTRODUCTIONS);
+    if !members.is_empty() {
+        mesh.send(&[to.id], &Message::Introductions(members), false);
+    }
+}
+
+pub(super) fn on_message(mesh: &Mesh, from: &Link, message: &Message) {
+    match message {
+        Message::Introductions(members) => {
+            mesh.plan.borrow_mut().introduced(members, mesh.process_now());
+            mesh.plan_changed.notify_one();
+        }
+        // Each member begins a comparison every 10 s, and so hears again of those that it could not reach.
+        Message::Compare { .. } => send(mesh, from),
+        Message::Update { phase: MemberPhase::Leaving, keys: _ } => from.has_said_goodbye.set(true),
+        _ => {}
+    }
+}
