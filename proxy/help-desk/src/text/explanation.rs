@@ -1,5 +1,6 @@
 //! Formats the answer of `explain`.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use bindproxy_terminal::{safe, whole};
@@ -7,7 +8,7 @@ use bindproxy_terminal::{safe, whole};
 use super::layout::{age, facts, table, without, yes};
 use super::offenders::devices;
 use super::people::person;
-use crate::api::{AccountReport, Explanation};
+use crate::api::{AccountReport, Explanation, NodeExplanation};
 use crate::words::NOT_THE_CAUSE;
 
 pub fn explanation(explanation: &Explanation) -> String {
@@ -156,10 +157,40 @@ fn explained_entries(explanation: &Explanation) -> String {
     text
 }
 
-/// Lists the members' views: a row for each failure that a member knows, or one row if it knows none.
+/// Returns true if two members know the same of a name. How often each was asked does not matter.
+fn agree(one: &NodeExplanation, other: &NodeExplanation) -> bool {
+    one.known_good == other.known_good && one.in_flight == other.in_flight && failures(one) == failures(other)
+}
+
+fn failures(node: &NodeExplanation) -> BTreeSet<(usize, u32)> {
+    node.entries.iter().map(|entry| (entry.entry, entry.failures)).collect()
+}
+
+/// Returns the members that differ from the largest group, and then that group as one.
+fn with_majority_as_one(nodes: &[NodeExplanation]) -> Vec<NodeExplanation> {
+    let usual = nodes.iter().max_by_key(|one| nodes.iter().filter(|other| agree(one, other)).count());
+    let Some(usual) = usual else { return Vec::new() };
+    let (group, mut listed): (Vec<_>, Vec<_>) = nodes.iter().cloned().partition(|node| agree(usual, node));
+    if group.len() == 1 {
+        return nodes.to_vec();
+    }
+    let mut rest = NodeExplanation { node: format!("{} more", group.len()), ..usual.clone() };
+    for entry in &mut rest.entries {
+        let same = group.iter().flat_map(|node| &node.entries).filter(|other| other.entry == entry.entry);
+        entry.hits = same.fold(0, |sum, other| other.hits.saturating_add(sum));
+    }
+    listed.push(rest);
+    listed
+}
+
+/// Lists the members' views where they differ: a row for each failure that a member knows, or one row if it knows none.
 fn explained_members(explanation: &Explanation) -> String {
+    let views = with_majority_as_one(&explanation.nodes);
+    if views.len() == 1 && explanation.nodes.len() > 1 {
+        return format!("{} members answered, and all know the same.\n", explanation.nodes.len());
+    }
     let mut rows = Vec::new();
-    for node in &explanation.nodes {
+    for node in &views {
         let row = |cells: [String; 4]| {
             let [number, remaining, failures, hits] = cells;
             [safe(&node.node), yes(node.known_good), yes(node.in_flight), number, remaining, failures, hits]
@@ -181,4 +212,30 @@ fn explained_members(explanation: &Explanation) -> String {
         ["MEMBER", "KNOWS A LOGIN", "BIND WAITING", ">WRONG PASSWORD", ">REMAINING", ">FORWARDED", ">REFUSED HERE"],
         &rows,
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::NodeEntry;
+
+    #[test]
+    fn members_are_listed_only_where_they_differ() {
+        let nodes = (0..10).map(|number| NodeExplanation {
+            node: format!("wiki-{number}"),
+            known_good: true,
+            in_flight: false,
+            entries: vec![NodeEntry { entry: 0, remaining_seconds: 50 + number % 2, failures: 1, hits: number }],
+        });
+        let mut explanation = Explanation { nodes: nodes.collect(), ..Explanation::default() };
+        assert_eq!(explained_members(&explanation), "10 members answered, and all know the same.\n");
+
+        explanation.nodes[4].entries.clear();
+        assert_eq!(
+            explained_members(&explanation),
+            "MEMBER  KNOWS A LOGIN  BIND WAITING  WRONG PASSWORD  REMAINING  FORWARDED  REFUSED HERE\n\
+             wiki-4  yes            no                         -          -          -             -\n\
+             9 more  yes            no                         1        51s          1            41\n"
+        );
+    }
 }
