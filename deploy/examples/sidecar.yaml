@@ -2,7 +2,7 @@
 # yaml-language-server: $schema=../bindproxy.schema.json
 #
 # In Kubernetes, put this file into a ConfigMap as `bindproxy.yaml`, and the certificate authority of the directory
-# server as `ca.crt`. Sidecars do not share what they remember.
+# server as `ca.crt`. This sidecar shares nothing with other pods; those of sidecars/wiki.yaml do.
 listeners:
 - name: ldap
   # Only containers of the same pod can connect to loopback, so the listener needs no TLS.

@@ -92,6 +92,11 @@ spec:
         has(object.metadata.annotations) && "bindproxy.io/config" in object.metadata.annotations
         ? object.metadata.annotations["bindproxy.io/config"]
         : {{ .Values.sidecarInjection.defaultConfigMap | toJson }}
+    - name: secret
+      expression: >-
+        has(object.metadata.annotations) && "bindproxy.io/secret" in object.metadata.annotations
+        ? object.metadata.annotations["bindproxy.io/secret"]
+        : ""
     # The sidecar does not follow its pod in this.
     - name: runsAsRoot
       expression: >-
@@ -111,6 +116,10 @@ spec:
           + (has(object.spec.volumes) ? [] : [JSONPatch{op: "add", path: "/spec/volumes", value: []}])
           + (has(object.spec.volumes) && object.spec.volumes.exists(v, v.name == "bindproxy-config") ? [] :
           [JSONPatch{op: "add", path: "/spec/volumes/-", value: {"name": dyn("bindproxy-config"), "configMap": dyn({"name": variables.configMap})}}])
+          + (variables.secret == "" ? [] : [JSONPatch{op: "add", path: "/spec/initContainers/0/volumeMounts/-",
+          value: {"name": dyn("bindproxy-secret"), "mountPath": dyn("/etc/bindproxy/secret"), "readOnly": dyn(true)}}])
+          + (variables.secret == "" || has(object.spec.volumes) && object.spec.volumes.exists(v, v.name == "bindproxy-secret") ? [] :
+          [JSONPatch{op: "add", path: "/spec/volumes/-", value: {"name": dyn("bindproxy-secret"), "secret": dyn({"secretName": variables.secret})}}])
 ---
 apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicyBinding

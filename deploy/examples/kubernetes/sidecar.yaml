@@ -1,5 +1,6 @@
 # The proxy as a native sidecar of an application (Kubernetes 1.33 or later), without the operator. The application
-# connects to ldap://127.0.0.1:3389. See docs/sidecar.md.
+# connects to ldap://127.0.0.1:3389. This sidecar shares nothing with other pods: for a Deployment, take
+# ../sidecars/wiki.yaml. See docs/sidecar.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:

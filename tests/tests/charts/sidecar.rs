@@ -41,11 +41,14 @@ fn assert_within(part: &Value, whole: &Value, at: &str) {
 
 #[test]
 fn the_documented_sidecar_is_the_injected_one() {
-    let document = std::fs::read_to_string(root().join("docs/sidecar.md")).unwrap();
-    let (_, rest) = document.split_once("## Adding the sidecar by hand").unwrap();
-    let (_, rest) = rest.split_once("```yaml\n").unwrap();
-    let documented: Value = serde_saphyr::from_str(rest.split_once("```").unwrap().0).unwrap();
-    assert_within(&documented["spec"]["initContainers"][0], &container(&rendered(&[])), "initContainers[0]");
+    let example = |name| objects(&std::fs::read_to_string(root().join("deploy/examples").join(name)).unwrap());
+    let lone = only(&example("kubernetes/sidecar.yaml"), "Pod")["spec"]["initContainers"][0].clone();
+    assert_within(&lone, &container(&rendered(&[])), "initContainers[0]");
+
+    let wiki = example("sidecars/wiki.yaml");
+    let mut member = only(&wiki, "Deployment")["spec"]["template"]["spec"]["initContainers"][0].clone();
+    assert_eq!(member["volumeMounts"].as_array_mut().unwrap().pop().unwrap()["name"], "bindproxy-secret");
+    assert_eq!(member, lone);
 }
 
 #[test]

@@ -1,6 +1,4 @@
-//! Scenario 21: the proxy as a native sidecar, by the snippet of the documentation and by injection.
-
-use std::path::Path;
+//! Scenario 21: the proxy as a lone native sidecar, by the example and by injection.
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
@@ -20,7 +18,7 @@ const INJECT: &str = "bindproxy.io/inject";
 
 #[test]
 #[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
-fn the_snippet_of_the_documentation_serves_a_pod_and_a_job() {
+fn the_sidecar_of_the_example_serves_a_pod_and_a_job() {
     with_namespace("sidecar-snippet", |namespace| {
         namespace.apply(&configuration("bindproxy-sidecar", Upstream::shared()));
         starts_first_ends_last_and_holds_no_job(namespace, &|app| with_snippet(app));
@@ -41,6 +39,18 @@ fn the_policy_of_the_chart_injects_it_into_pods_that_ask() {
         starts_first_ends_last_and_holds_no_job(namespace, &|app| asking(app, None));
         an_app_does_not_start_before_its_proxy(namespace, &|app| asking(app, Some("bindproxy-wrong")));
 
+        // The annotation adds one volume and one mount, and changes nothing else.
+        let mut with_secret = asking(pod("dry", restricted("true")), None);
+        with_secret["spec"]["automountServiceAccountToken"] = false.into();
+        let mut expected = admitted(namespace, &with_secret);
+        assert!(!expected.to_string().contains("secret"), "{expected}");
+        with_secret["metadata"]["annotations"] = json!({"bindproxy.io/secret": "keys"});
+        let volume = json!({"name": "bindproxy-secret", "secret": {"secretName": "keys", "defaultMode": 0o644}});
+        let mount = json!({"name": "bindproxy-secret", "mountPath": "/etc/bindproxy/secret", "readOnly": true});
+        expected["volumes"].as_array_mut().unwrap().push(volume);
+        expected["initContainers"][0]["volumeMounts"].as_array_mut().unwrap().push(mount);
+        assert_eq!(admitted(namespace, &with_secret), expected);
+
         // Who does not ask is left alone, also in a namespace where others may.
         let silent = pod("silent", restricted("true"));
         namespace.apply(&silent.to_string());
@@ -49,7 +59,7 @@ fn the_policy_of_the_chart_injects_it_into_pods_that_ask() {
     });
 }
 
-/// This is why the manual advises a BindProxy. slapd locks at the third failure, and only two pods run at a time.
+/// This is why the sidecars of the manual form a cluster. slapd locks at the third failure, and only two pods run at a time.
 #[test]
 #[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn each_new_pod_tries_an_old_password_again_until_the_account_is_locked() {
@@ -157,6 +167,14 @@ fn an_app_does_not_start_before_its_proxy(namespace: &Namespace, add: Add<'_>) {
     assert!(deleted.done, "{}", deleted.errors);
 }
 
+/// Returns the spec with which the API server would store a pod.
+fn admitted(namespace: &Namespace, pod: &Value) -> Value {
+    let answer =
+        namespace.kubectl_with_input(&["create", "--dry-run=server", "-o", "json", "-f", "-"], &pod.to_string());
+    assert!(answer.done, "{}", answer.errors);
+    serde_json::from_str::<Value>(&answer.output).expect("a pod")["spec"].take()
+}
+
 fn whoami(user: &str, password: &str) -> String {
     format!("ldapwhoami -x -H ldap://127.0.0.1:3389 -D '{user}' -w {password}")
 }
@@ -220,25 +238,17 @@ fn configuration(name: &str, directory: &Upstream) -> String {
     object.to_string()
 }
 
-/// The block of YAML with this text in the part of the documentation about sidecars.
+/// The object of the example that contains this text.
 fn documented(text: &str) -> String {
-    let folder = repository().join("docs");
-    let files = ["sidecar.md", "install.md"].map(|name| folder.join(name));
-    let blocks: Vec<String> = files.iter().filter(|file| file.exists()).flat_map(|file| yaml_blocks(file)).collect();
-    let about_sidecars = |block: &&String| block.contains("bindproxy-sidecar") && block.contains(text);
-    blocks.iter().find(about_sidecars).unwrap_or_else(|| panic!("no block with {text} in {files:?}")).clone()
-}
-
-fn yaml_blocks(file: &Path) -> Vec<String> {
-    let text = std::fs::read_to_string(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
-    text.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next()).map(str::to_owned).collect()
+    let example = std::fs::read_to_string(repository().join("deploy/examples/kubernetes/sidecar.yaml")).unwrap();
+    example.split("\n---\n").find(|object| object.contains(text)).expect(text).to_owned()
 }
 
 /// The policy, as the chart renders it, for one namespace alone. It goes when this is dropped.
-struct Policy(String);
+pub(crate) struct Policy(String);
 
 impl Policy {
-    fn of(namespace: &Namespace, version: &str) -> Self {
+    pub(crate) fn of(namespace: &Namespace, version: &str) -> Self {
         let name = namespace.name();
         let label = format!("inject.bindproxy.io/{name}");
         let chart = repository().join("charts/bindproxy-operator").display().to_string();
@@ -263,14 +273,10 @@ impl Policy {
     }
 
     /// The API server takes a policy up a moment after it was stored.
-    fn until_it_holds(&self, namespace: &Namespace) {
-        let asking = asking(pod("dry", restricted("true")), None).to_string();
-        namespace.until("the policy to hold", PATIENCE, || {
-            let answer =
-                namespace.kubectl_with_input(&["create", "--dry-run=server", "-o", "json", "-f", "-"], &asking);
-            assert!(answer.done, "{}", answer.errors);
-            answer.output.contains("initContainers").then_some(())
-        });
+    pub(crate) fn until_it_holds(&self, namespace: &Namespace) {
+        let asking = asking(pod("dry", restricted("true")), None);
+        namespace
+            .until("the policy to hold", PATIENCE, || admitted(namespace, &asking).get("initContainers").map(drop));
     }
 }
 

@@ -51,7 +51,7 @@ fn the_traffic_of_invented_names_between_members() {
 /// Returns how many names got "wrong password" each time.
 ///
 /// Connections that are opened one after the other go to different workers, so a repeated name is in the tables of all.
-fn flood(member: &Endpoint, numbers: Range<usize>, tries: usize) -> usize {
+pub(crate) fn flood(member: &Endpoint, numbers: Range<usize>, tries: usize) -> usize {
     clients::in_parallel(
         clients::PARALLEL_CLIENTS,
         numbers,

@@ -13,5 +13,6 @@ mod help_desk;
 mod options;
 mod phones;
 mod pods;
+mod sidecars;
 mod site;
 mod story;

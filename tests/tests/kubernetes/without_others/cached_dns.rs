@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
 use bindproxy_tests::kubernetes::components::{self, CONTROL_PLANE};
@@ -9,14 +10,17 @@ use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, cluster};
 
 use crate::plugin::Helpdesk;
 
+/// The manual's promise. It is shorter than the life of a cached answer, so DNS cannot keep it.
+pub(super) const INTRODUCED_WITHIN: Duration = Duration::from_secs(15);
+
 /// Holds until it is dropped.
-struct CachedDns {
+pub(super) struct CachedDns {
     corefile: PathBuf,
     usual: String,
 }
 
 impl CachedDns {
-    fn begin(cluster: &Path) -> Self {
+    pub(super) fn begin(cluster: &Path) -> Self {
         let corefile = cluster.join("Corefile");
         let dns = Self { usual: fs::read_to_string(&corefile).expect("the Corefile"), corefile };
         assert!(dns.usual.contains("cache 5") && dns.usual.contains("ttl 5"), "{}", dns.usual);
@@ -55,6 +59,9 @@ fn a_healthy_rollout_gives_no_warning_and_passes_the_check() {
         for _ in 0..3 {
             namespace.must(&["rollout", "restart", "statefulset/corp"]);
             namespace.must(&["rollout", "status", "statefulset/corp", "--timeout=5m"]);
+            proxies.until("each pod to know the others", INTRODUCED_WITHIN, || {
+                proxies.pods().iter().all(|pod| pod.peers("alive") == 2.0).then_some(())
+            });
             proxies.condition("ConfigApplied", "True");
             let check = help_desk.asks(&["check"]);
             assert!(check.done, "{}", check.errors);

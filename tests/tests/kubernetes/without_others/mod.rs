@@ -14,6 +14,7 @@ mod operator_footprint;
 mod published;
 mod readme;
 mod released_values;
+mod sidecars;
 mod spread;
 mod undecodable;
 mod watch_namespaces;

@@ -5,14 +5,14 @@ use bindproxy_tests::kubernetes::Upstream;
 use bindproxy_tests::kubernetes::cluster::repository;
 use bindproxy_tests::slapd::{Settings, Slapd};
 
-pub(super) const HOST: &str = "ldap1.example.org";
+pub(crate) const HOST: &str = "ldap1.example.org";
 /// The password of all people, and of Apache's service account.
-pub(super) const PASSWORD: &str = "right";
+pub(crate) const PASSWORD: &str = "right";
 const READER: &str = "cn=bindproxy,ou=services,dc=example,dc=org";
 const NO_LOCKOUT: &str = "cn=no-lockout,ou=services,dc=example,dc=org";
 
 /// Starts a slapd with the guide's policy, which shows its entries only to Apache and the reader account.
-pub(super) fn start() -> Upstream {
+pub(crate) fn start() -> Upstream {
     let for_apache = format!("to * by dn.exact=\"{}\" read by self read by * auth", Slapd::dn("apache"));
     let directory = Upstream::start(Settings {
         shows_lockout: true,
@@ -41,7 +41,7 @@ fn rule_for_the_reader() -> String {
     rule.replace("\n ", "")
 }
 
-pub(super) fn create_accounts(slapd: &Slapd, reader_password: &str, test_password: &str) {
+pub(crate) fn create_accounts(slapd: &Slapd, reader_password: &str, test_password: &str) {
     let admin = &mut slapd.admin();
     front::add(admin, "ou=services,dc=example,dc=org", &[("objectClass", "organizationalUnit")]);
     let policy = [

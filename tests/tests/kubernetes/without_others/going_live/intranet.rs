@@ -35,7 +35,7 @@ pub(super) fn pods(namespace: &Namespace) -> Vec<String> {
 }
 
 /// Logs in once at each pod, and returns the statuses of HTTP.
-pub(super) fn log_in(pods: &[String], login: &str, password: &str) -> Vec<String> {
+pub(crate) fn log_in(pods: &[String], login: &str, password: &str) -> Vec<String> {
     let mut curl = Command::new("curl");
     curl.args(["--silent", "--noproxy", "*", "--max-time", "60", "--write-out", "%{http_code}\n", "--user"]);
     curl.arg(format!("{login}:{password}"));
@@ -46,7 +46,7 @@ pub(super) fn log_in(pods: &[String], login: &str, password: &str) -> Vec<String
 }
 
 /// Lets Alice log in at all pods while `change` runs, and returns the statuses. She repeats no login.
-pub(super) fn logins_during(pods: &[String], change: impl FnOnce()) -> Vec<String> {
+pub(crate) fn logins_during(pods: &[String], change: impl FnOnce()) -> Vec<String> {
     std::thread::scope(|scope| {
         // A panic drops the sender too, and so ends the logins.
         let (running, ended) = mpsc::channel::<()>();

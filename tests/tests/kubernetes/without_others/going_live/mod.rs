@@ -4,10 +4,10 @@
 //! as her application has moved. All later steps run with this checkout.
 
 mod desk;
-mod directory;
-mod intranet;
+pub(super) mod directory;
+pub(super) mod intranet;
 mod monitoring;
-mod page;
+pub(super) mod page;
 
 use std::fs;
 
@@ -46,21 +46,24 @@ fn the_guide_leads_from_images_through_an_update_to_the_soft_lockout_and_back() 
         let registry = Registry::in_place_of(REGISTRY, own);
         let _definitions = definitions::make();
         let name = namespace.name();
-        let page = Page::read(vec![
-            ("13636", ports::free_address().port().to_string()),
-            ("18443:443", ":443".to_owned()),
-            ("-n mail ", format!("-n {name} ")),
-            (".mail.svc", format!(".{name}.svc")),
-            ("[mail, ", format!("[{name}, ")),
-            // A new path for each run, because nodes keep the image of a tag that they have.
-            ("registry.example.org/ldap", format!("{REGISTRY}/{name}")),
-            ("docker://registry.example.org", format!("docker://{}", registry.address())),
-            ("ldap1.example.org, port: 636", format!("{HOST}, port: {port}")),
-            ("ldap1.example.org:636", format!("{HOST}:{port}")),
-            ("https://intranet.example.org", intranet),
-            // The CRD is there from the suite's own release, and other tests have patched it.
-            ("--create-namespace", "--create-namespace --force-conflicts".to_owned()),
-        ]);
+        let page = Page::read(
+            "docs/going-live-kubernetes.md",
+            vec![
+                ("13636", ports::free_address().port().to_string()),
+                ("18443:443", ":443".to_owned()),
+                ("-n mail ", format!("-n {name} ")),
+                (".mail.svc", format!(".{name}.svc")),
+                ("[mail, ", format!("[{name}, ")),
+                // A new path for each run, because nodes keep the image of a tag that they have.
+                ("registry.example.org/ldap", format!("{REGISTRY}/{name}")),
+                ("docker://registry.example.org", format!("docker://{}", registry.address())),
+                ("ldap1.example.org, port: 636", format!("{HOST}, port: {port}")),
+                ("ldap1.example.org:636", format!("{HOST}:{port}")),
+                ("https://intranet.example.org", intranet),
+                // The CRD is there from the suite's own release, and other tests have patched it.
+                ("--create-namespace", "--create-namespace --force-conflicts".to_owned()),
+            ],
+        );
         let desk = Desk::new(page, &registry);
         desk.home.write("ldap-ca.crt", directory.ca());
         let guide = Guide { desk, namespace, slapd: &directory.slapd };

@@ -5,9 +5,7 @@ use std::fs;
 
 use bindproxy_tests::kubernetes::cluster::repository;
 
-const PAGE: &str = "docs/going-live-kubernetes.md";
-
-pub(super) struct Page {
+pub(crate) struct Page {
     blocks: Vec<Block>,
     replacements: Vec<(&'static str, String)>,
 }
@@ -19,10 +17,10 @@ struct Block {
 }
 
 impl Page {
-    pub(super) fn read(replacements: Vec<(&'static str, String)>) -> Self {
-        let page = fs::read_to_string(repository().join(PAGE)).expect("read the page");
+    pub(crate) fn read(file: &str, replacements: Vec<(&'static str, String)>) -> Self {
+        let page = fs::read_to_string(repository().join(file)).expect("read the page");
         for (example, _) in &replacements {
-            assert!(page.contains(example), "{PAGE} has no {example:?} any more");
+            assert!(page.contains(example), "{file} has no {example:?} any more");
         }
         let blocks = page.split("```").skip(1).step_by(2).map(|block| {
             let (language, text) = block.split_once('\n').expect("a block");
@@ -32,10 +30,10 @@ impl Page {
     }
 
     /// Returns the only block in `language` that contains `part`.
-    pub(super) fn take(&self, language: &str, part: &str) -> String {
+    pub(crate) fn take(&self, language: &str, part: &str) -> String {
         let found: Vec<&Block> =
             self.blocks.iter().filter(|block| block.language == language && block.text.contains(part)).collect();
-        let [block] = found[..] else { panic!("{PAGE} has {} blocks of {language} with {part:?}", found.len()) };
+        let [block] = found[..] else { panic!("the page has {} blocks of {language} with {part:?}", found.len()) };
         block.is_taken.set(true);
         self.with_own_names(&block.text)
     }
@@ -46,7 +44,7 @@ impl Page {
 
     pub(super) fn expect_all_taken(&self) {
         for block in &self.blocks {
-            assert!(block.is_taken.get(), "the test does not know this block of {PAGE}:\n{}", block.text);
+            assert!(block.is_taken.get(), "the test does not know this block of the page:\n{}", block.text);
         }
     }
 }

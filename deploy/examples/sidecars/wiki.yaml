@@ -1,0 +1,128 @@
+# An application of three pods, whose sidecars form a cluster (Kubernetes 1.33 or later; no operator). It needs the Secret
+# wiki-bindproxy: see docs/sidecar.md. Replace "wiki" by your application's name, and change the lines marked "yours".
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: wiki-bindproxy
+data:
+  bindproxy.yaml: |
+    listeners:
+    - {name: ldap, address: "127.0.0.1:3389"}
+    # The help desk reads this name in place of 127.0.0.1.
+    applications:
+    - {name: Wiki, listeners: [ldap], hint: "kubectl logs -l app=wiki -c wiki --tail=-1 | grep {login}"}
+    upstreams:
+    - name: ldap1
+      host: ldap1.example.org                               # yours
+      port: 636
+      tls: {mode: LDAPS, caFile: /etc/bindproxy/secret/ldap-ca.crt}
+    # Without a reader account, leave out directory and softLockout. Old passwords are still stopped.
+    directory:
+      bindDN: cn=bindproxy,ou=services,dc=example,dc=org    # yours
+      passwordFile: /etc/bindproxy/secret/reader.password
+    softLockout: {}
+    cache:
+      maxEntries: 10000
+      keyFile: /etc/bindproxy/secret/hash.key
+    cluster:
+      name: wiki
+      address: "[::]:7946"
+      discovery: {static: ["wiki-members:7946", "wiki-any-member:7946"]}
+      certificateFile: /etc/bindproxy/secret/member.crt
+      keyFile: /etc/bindproxy/secret/member.key
+      caFile: /etc/bindproxy/secret/ca.crt
+    # For the kubelet's probes and for Prometheus. The API answers only inside the pod.
+    admin: {address: "[::]:9390"}
+---
+# Lists all pods, also at the first start, when none is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: wiki-members
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app: wiki}
+  ports:
+  - {name: tcp-members, port: 7946}
+---
+# Leads to a ready pod, also while a DNS cache lists only pods that have gone. That pod introduces the others.
+apiVersion: v1
+kind: Service
+metadata:
+  name: wiki-any-member
+spec:
+  selector: {app: wiki}
+  ports:
+  - {name: tcp-members, port: 7946}
+---
+# A policy closes every port of the pods that no rule opens, so this one lists the application's too. If the pods have a
+# policy already, leave out the last rule.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: wiki-bindproxy
+spec:
+  podSelector:
+    matchLabels: {app: wiki}
+  policyTypes: [Ingress]
+  ingress:
+  - ports: [{port: 7946}]
+    from:
+    - podSelector:
+        matchLabels: {app: wiki}
+  - ports: [{port: 9390}]
+    from:
+    - namespaceSelector:
+        matchLabels: {kubernetes.io/metadata.name: monitoring}    # yours: where Prometheus runs
+  - ports: [{port: 8080}]                                         # yours: all ports of the application
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: wiki
+spec:
+  replicas: 3
+  # A new pod copies the cache before an old one goes.
+  strategy:
+    rollingUpdate: {maxUnavailable: 0}
+  selector:
+    matchLabels: {app: wiki}
+  template:
+    metadata:
+      labels: {app: wiki}
+    spec:
+      nodeSelector: {kubernetes.io/os: linux}
+      initContainers:
+      - name: bindproxy
+        image: ghcr.io/bindproxy/bindproxy:0.7.0
+        args: [run, --config, /etc/bindproxy/config/bindproxy.yaml]
+        restartPolicy: Always           # marks it as a sidecar
+        env:
+        - {name: BINDPROXY_TERMINATION_LOG, value: /dev/termination-log}
+        ports:
+        - {name: bindproxy-admin, containerPort: 9390}
+        startupProbe: {httpGet: {path: /startupz, port: 9390}, periodSeconds: 1, failureThreshold: 60}
+        livenessProbe: {httpGet: {path: /livez, port: 9390}, periodSeconds: 10, failureThreshold: 3}
+        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL]}
+          readOnlyRootFilesystem: true
+          runAsNonRoot: true
+          seccompProfile: {type: RuntimeDefault}
+        volumeMounts:
+        - {name: bindproxy-config, mountPath: /etc/bindproxy/config, readOnly: true}
+        - {name: bindproxy-secret, mountPath: /etc/bindproxy/secret, readOnly: true}
+      containers:
+      - name: wiki                      # yours, with ldap://127.0.0.1:3389 as its server; this stand-in only waits
+        image: ghcr.io/bindproxy/bindproxy:0.7.0
+        args: [demo, directory]
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL]}
+          runAsNonRoot: true
+          seccompProfile: {type: RuntimeDefault}
+      volumes:
+      - {name: bindproxy-config, configMap: {name: wiki-bindproxy}}
+      - {name: bindproxy-secret, secret: {secretName: wiki-bindproxy}}

@@ -1,0 +1,140 @@
+//! Types the commands of docs/sidecar.md, at a real slapd, with Apache as the application, behind a DNS cache of 30 s.
+
+mod certificates;
+mod mistakes;
+mod monitoring;
+mod wiki;
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+
+use bindproxy_tests::kubernetes::{alone_with_namespace, cluster, figures, injection};
+use bindproxy_tests::slapd::Slapd;
+
+use self::wiki::Wiki;
+use super::cached_dns::{CachedDns, INTRODUCED_WITHIN};
+use super::going_live::directory::PASSWORD;
+use super::going_live::intranet::{log_in, logins_during};
+use crate::sidecar::Policy;
+
+/// The first pods may have to wait until a cached answer has expired.
+const FIRST_MEETING_WITHIN: Duration = Duration::from_secs(45);
+
+const ROLLOUT: &str = "kubectl rollout restart deployment/wiki";
+const TEN_PODS: &str = "kubectl scale deployment/wiki --replicas=10";
+const ONE_POD: &str = "kubectl scale deployment/wiki --replicas=1";
+
+#[test]
+#[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
+fn an_old_password_costs_one_failure_through_a_rollout_of_three_pods_and_of_one() {
+    alone_with_namespace("sidecars", |namespace| {
+        let _dns = CachedDns::begin(cluster().own());
+        let mut wiki = Wiki::new(namespace);
+        replace_pods(&mut wiki, &[ROLLOUT, ONE_POD, ROLLOUT]);
+    });
+}
+
+#[test]
+#[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
+fn sidecars_that_are_added_by_hand_keep_the_promises() {
+    alone_with_namespace("sidecars-by-hand", |namespace| follow_the_page(Wiki::new(namespace)));
+}
+
+#[test]
+#[cfg_attr(
+    any(not(e2e_full), lacks = "own_cluster", lacks = "injection"),
+    ignore = "takes minutes on our own cluster, which must inject sidecars: make e2e-full"
+)]
+fn injected_sidecars_keep_the_promises() {
+    alone_with_namespace("sidecars-injected", |namespace| {
+        let policy = Policy::of(namespace, injection::version().expect("a cluster that injects"));
+        policy.until_it_holds(namespace);
+        let mut wiki = Wiki::new(namespace);
+        wiki.ask_for_injection();
+        follow_the_page(wiki);
+    });
+}
+
+fn follow_the_page(mut wiki: Wiki<'_>) {
+    let _dns = CachedDns::begin(cluster().own());
+    replace_pods(&mut wiki, &[ROLLOUT, ROLLOUT, ROLLOUT, TEN_PODS, ONE_POD, ROLLOUT, ROLLOUT, ROLLOUT]);
+    certificates::renew(&wiki);
+    wiki.shell(TEN_PODS);
+    wiki.wait_until_whole(INTRODUCED_WITHIN);
+    monitoring::expect_dashboard_and_alerts(&wiki, || guess(&wiki));
+    ask_as_the_help_desk(&wiki);
+}
+
+/// Sends a wrong password to each of `urls`, and returns their number.
+fn refused(urls: &[String], login: &str, password: &str) -> usize {
+    assert_eq!(log_in(urls, login, password), vec!["401"; urls.len()]);
+    urls.len()
+}
+
+/// Sets the application up, and takes the steps. Alice logs in all the time, and Hanna's phone tries each pod after each.
+fn replace_pods(wiki: &mut Wiki<'_>, steps: &[&str]) {
+    let service = wiki.run_apache();
+    wiki.run("kubectl apply -f wiki.yaml");
+    let test = wiki.namespace.test();
+    figures::record_seconds(&format!("{test}: the first pods meet"), wiki.wait_until_whole(FIRST_MEETING_WITHIN));
+    let counted_since = start_of(&wiki.ask("report"));
+    let slapd = &wiki.directory.slapd;
+    let hanna = Slapd::dn("hanna");
+    let mut tries = refused(&wiki.urls(), "hanna", "stale");
+    let mut slowest = Duration::ZERO;
+    let logins = logins_during(&[service], || {
+        for step in steps {
+            wiki.shell(step);
+            slowest = slowest.max(wiki.wait_until_whole(INTRODUCED_WITHIN));
+            tries += refused(&wiki.urls(), "hanna", "stale");
+            assert_eq!((slapd.failures(&hanna), slapd.binds(&hanna)), (1, 1), "after {step}");
+        }
+        wiki.wait_until_old_pods_have_gone();
+    });
+    figures::record_seconds(&format!("{test}: the pods meet after a step, at most"), slowest);
+    figures::record(&format!("{test}: right passwords meanwhile"), logins.len() as f64, "");
+    assert!(logins.iter().all(|status| status == "200"), "{logins:?}");
+
+    let report = wiki.ask("report");
+    assert_eq!((&report["total"]["forwarded"], &report["total"]["refused"]), (&1.into(), &(tries - 1).into()));
+    assert_eq!(report["atLeast"], Value::Null);
+    // The start is handed over as an age, and shown in whole seconds.
+    assert!(start_of(&report) <= counted_since + SignedDuration::from_secs(2), "it has a gap after {counted_since}");
+    assert_eq!(report["devices"]["offenders"][0]["sourceName"], "Wiki");
+}
+
+fn start_of(report: &Value) -> Timestamp {
+    report["countedSince"].as_str().expect("a start").parse().expect("a time")
+}
+
+fn guess(wiki: &Wiki<'_>) {
+    let urls = wiki.urls();
+    assert_eq!(log_in(&urls[..1], "lockout-test", PASSWORD), ["200"]);
+    for (number, url) in urls.chunks(1).cycle().take(1_000).enumerate() {
+        refused(url, "lockout-test", &format!("guess-{number}"));
+    }
+    let victim = Slapd::dn("lockout-test");
+    assert!(!wiki.directory.slapd.locked(&victim));
+    let stopped: f64 =
+        wiki.pods().iter().map(|pod| pod.metric("bindproxy_binds_total", &[("decision", "source_stopped")])).sum();
+    let test = wiki.namespace.test();
+    figures::record(&format!("{test}: of 1,000 guesses, before the stop"), 1_000.0 - stopped, "");
+    figures::record(&format!("{test}: of 1,000 guesses, at slapd"), wiki.directory.slapd.failures(&victim) as f64, "");
+    assert!((24.0..=30.0).contains(&(1_000.0 - stopped)), "{stopped} were stopped");
+    // A lucky guess does not get in either.
+    refused(&urls, "lockout-test", PASSWORD);
+}
+
+fn ask_as_the_help_desk(wiki: &Wiki<'_>) {
+    refused(&wiki.urls(), "alice", "stale");
+    let printed = wiki.run("explain alice");
+    assert!(printed.contains("10 members answered, and all know the same."));
+    let flushed = printed.lines().find(|line| line.starts_with("acknowledged")).expect("the members that flushed");
+    assert_eq!(flushed.matches("wiki-").count(), 10);
+    let offenders = wiki.ask("offenders");
+    assert_eq!(offenders["answered"].as_array().expect("members").len(), 10);
+    refused(&wiki.urls(), "alice", "stale");
+    assert_eq!(wiki.directory.slapd.refused_binds(&Slapd::dn("alice")), 2, "one before the flush, and one after it");
+}

@@ -1,0 +1,143 @@
+//! The example of the page with Apache as its application, and the folder in which its reader types.
+
+use std::fs;
+use std::process::Command;
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1 as core;
+use serde_json::{Value, json};
+
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
+use bindproxy_tests::kubernetes::cluster::{kubeconfig, program, repository};
+use bindproxy_tests::kubernetes::pods::Pod;
+use bindproxy_tests::kubernetes::{Cluster, Namespace, Upstream};
+use bindproxy_tests::process;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::wait::Stopwatch;
+
+use crate::without_others::going_live::directory::{self, HOST, PASSWORD};
+use crate::without_others::going_live::page::Page;
+
+pub(super) struct Wiki<'a> {
+    pub(super) namespace: &'a Namespace,
+    pub(super) directory: Upstream,
+    pub(super) page: Page,
+    pub(super) folder: Scratch,
+    objects: Vec<Value>,
+}
+
+pub(super) fn example(name: &str) -> String {
+    fs::read_to_string(repository().join("deploy/examples/sidecars").join(name)).expect("an example")
+}
+
+pub(super) fn objects(yaml: &str) -> Vec<Value> {
+    yaml.split("\n---\n").map(|object| serde_saphyr::from_str(object).expect("YAML")).collect()
+}
+
+impl<'a> Wiki<'a> {
+    /// Writes our image and our directory into the example, and changes nothing else.
+    pub(super) fn new(namespace: &'a Namespace) -> Self {
+        let directory = directory::start();
+        directory::create_accounts(&directory.slapd, "the reader's", PASSWORD);
+        let folder = Scratch::new("wiki");
+        folder.write("ldap-ca.crt", directory.ca());
+        folder.write("reader.password", "the reader's\n");
+        let server = directory.secure_address();
+        let yaml = example("wiki.yaml")
+            .replace(concat!("ghcr.io/bindproxy/bindproxy:", env!("CARGO_PKG_VERSION")), &Cluster::image("bindproxy"))
+            .replace(HOST, &server.ip().to_string())
+            .replace("port: 636", &format!("port: {}", server.port()));
+        let page = Page::read("docs/sidecar.md", vec![("~/bindproxy", repository().display().to_string())]);
+        Self { namespace, directory, page, folder, objects: objects(&yaml) }
+    }
+
+    pub(super) fn template(&mut self) -> &mut Value {
+        let deployment = self.objects.iter_mut().find(|object| object["kind"] == "Deployment");
+        &mut deployment.expect("a Deployment")["spec"]["template"]
+    }
+
+    pub(super) fn ask_for_injection(&mut self) {
+        self.template()["metadata"] = objects(&self.page.take("yaml", "bindproxy.io/secret")).remove(0);
+        self.template()["spec"]["initContainers"] = json!([]);
+        self.template()["spec"]["volumes"] = json!([]);
+    }
+
+    /// Replaces the example's stand-in, and returns the URL of Apache's Service.
+    pub(super) fn run_apache(&mut self) -> String {
+        let intranet = include_str!("../going_live/intranet.yaml")
+            .replace("@SERVER@", "ldap://127.0.0.1:3389")
+            .replace("app: intranet", "app: wiki");
+        let [config_map, service, deployment] = &objects(&intranet)[..] else { panic!("three objects") };
+        self.namespace.apply(&format!("{config_map}\n{service}"));
+        self.namespace.config_map("intranet-ca", &[("ca.crt", &self.directory.ca())]);
+        let apache = &deployment["spec"]["template"]["spec"];
+        let pod = &mut self.template()["spec"];
+        pod["containers"] = apache["containers"].clone();
+        pod["volumes"].as_array_mut().unwrap().extend_from_slice(apache["volumes"].as_array().unwrap());
+        self.namespace.must(&["get", "service", "intranet", "-o", "jsonpath=http://{.spec.clusterIP}"])
+    }
+
+    /// Types the block of the page that contains `part`.
+    pub(super) fn run(&self, part: &str) -> String {
+        self.shell(&self.page.take("sh", part))
+    }
+
+    pub(super) fn shell(&self, commands: &str) -> String {
+        self.folder.write("wiki.yaml", json!({"apiVersion": "v1", "kind": "List", "items": self.objects}).to_string());
+        let tools = r#"kubectl() { command "$KUBECTL" -n "$NAMESPACE" "$@"; }; helm() { command "$HELM" "$@"; }"#;
+        let mut bash = Command::new("bash");
+        bash.args(["-e", "-o", "pipefail", "-c", &format!("{tools}\n{commands}")])
+            .current_dir(self.folder.path())
+            .env("KUBECTL", program("KUBECTL", "kubectl"))
+            .env("HELM", program("HELM", "helm"))
+            .env("KUBECONFIG", kubeconfig().expect("a cluster"))
+            .env("NAMESPACE", self.namespace.name());
+        let output = process::run(&mut bash);
+        println!("$ {}\n{output}", commands.trim_end());
+        output
+    }
+
+    pub(super) fn ask(&self, command: &str) -> Value {
+        let answer = self.shell(&format!("kubectl exec deploy/wiki -c bindproxy -- /bindproxy {command} -o json"));
+        serde_json::from_str(&answer).expect("JSON")
+    }
+
+    /// Returns the pods that are not being deleted.
+    pub(super) fn pods(&self) -> Vec<Pod> {
+        let all = self.namespace.list::<core::Pod>().into_iter();
+        let staying = all.filter(|pod| pod.metadata.deletion_timestamp.is_none());
+        staying.map(|pod| Pod::new(self.namespace.name(), pod)).collect()
+    }
+
+    pub(super) fn urls(&self) -> Vec<String> {
+        self.pods().iter().map(|pod| format!("http://{}", pod.address(8080))).collect()
+    }
+
+    pub(super) fn wait_for_rollout(&self) {
+        self.namespace.must(&["rollout", "status", "deployment/wiki", "--timeout=5m"]);
+    }
+
+    /// Returns the time from the end of the rollout until each pod has all others as peers.
+    pub(super) fn wait_until_whole(&self, limit: Duration) -> Duration {
+        self.wait_for_rollout();
+        let watch = Stopwatch::start();
+        let pods = self.pods();
+        self.namespace.until("each pod to know all others", limit, || {
+            pods.iter().all(|pod| knows_all(pod, &pods)).then(|| watch.elapsed())
+        })
+    }
+
+    pub(super) fn wait_until_old_pods_have_gone(&self) {
+        let staying = self.pods().len();
+        self.namespace.until("the end of the old pods", PATIENCE, || {
+            (self.namespace.list::<core::Pod>().len() == staying).then_some(())
+        });
+    }
+}
+
+fn knows_all(pod: &Pod, all: &[Pod]) -> bool {
+    let status = pod.statusz();
+    let members = status["cluster"]["members"].as_array().expect("members");
+    let mut others = all.iter().map(Pod::name).filter(|name| *name != pod.name());
+    others.all(|name| members.contains(&json!({"name": name, "state": "alive"})))
+}
