@@ -21,6 +21,8 @@ data:
       bindDN: cn=bindproxy,ou=services,dc=example,dc=org    # yours
       passwordFile: /etc/bindproxy/secret/reader.password
     softLockout: {}
+    # OpenLDAP does not show which of its policies is the default. At other directories, delete this line.
+    lockoutPolicy: {maxFailures: 5, windowSeconds: 600, lockoutSeconds: 1800}    # yours
     cache:
       maxEntries: 10000
       keyFile: /etc/bindproxy/secret/hash.key

@@ -56,6 +56,6 @@ pub(crate) fn create_accounts(slapd: &Slapd, reader_password: &str, test_passwor
     slapd.add_user("lockout-test", test_password);
 }
 
-pub(super) fn exempt(slapd: &Slapd, dn: &str) {
+pub(crate) fn exempt(slapd: &Slapd, dn: &str) {
     front::replace(&mut slapd.admin(), dn, &[("pwdPolicySubentry", NO_LOCKOUT)]);
 }

@@ -13,6 +13,7 @@ use bindproxy_tests::kubernetes::pods::Pod;
 use bindproxy_tests::kubernetes::{Cluster, Namespace, Upstream};
 use bindproxy_tests::process;
 use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::wait::Stopwatch;
 
 use crate::without_others::going_live::directory::{self, HOST, PASSWORD};
@@ -39,6 +40,7 @@ impl<'a> Wiki<'a> {
     pub(super) fn new(namespace: &'a Namespace) -> Self {
         let directory = directory::start();
         directory::create_accounts(&directory.slapd, "the reader's", PASSWORD);
+        directory::exempt(&directory.slapd, &Slapd::dn("apache"));
         let folder = Scratch::new("wiki");
         folder.write("ldap-ca.crt", directory.ca());
         folder.write("reader.password", "the reader's\n");
