@@ -13,6 +13,7 @@ use bindproxy::config::{self, LogLevel};
 use bindproxy::demo;
 use bindproxy::server::run::{self, RunError};
 use bindproxy_client::joined_name;
+use bindproxy_process::journal;
 use zeroizing_alloc::ZeroAlloc;
 
 /// Wipes memory when it is freed. Passwords and their hashes pass through many buffers, also those of the TLS library.
@@ -33,7 +34,7 @@ fn main() -> ExitCode {
         Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
         Err(error) => {
             // If stderr is closed, the exit status still shows the failure.
-            let _ = writeln!(io::stderr(), "bindproxy: {error:#}");
+            let _ = writeln!(io::stderr(), "{}", journal::as_error(&format!("bindproxy: {error:#}")));
             Outcome::Fault.into()
         }
     }
@@ -56,6 +57,7 @@ fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
             }
             connectivity::check(&config::load_with(&files, &overrides)?, &mut out)
         }
+        Command::Reload(arguments) => cli::reload::run(arguments, &mut out),
         Command::Demo(arguments) => demo(cli, arguments),
         Command::Status(admin) => ask::run_verb(&Verb::Status, admin, &mut out),
         Command::Offenders(OffendersArgs { limit, locked, admin }) => {
@@ -139,14 +141,15 @@ fn run_logging(cli: &Cli, arguments: &cli::RunArgs) -> anyhow::Result<(Outcome, 
     if let Some(warning) = arguments.files.warning() {
         tracing::warn!("{warning}");
     }
-    match run::run(&files, &(&arguments.member).into(), workers, log) {
+    match run::run(&files, &(&arguments.member).into(), workers, arguments.require_directory, log) {
         Ok(()) => Ok((Outcome::Done, String::new())),
         Err(RunError::Configuration(problems)) => {
             let mut told = Vec::new();
             cli::write_problems(&files, &problems, &mut told)?;
+            let told = String::from_utf8_lossy(&told).into_owned();
             // If stderr is closed, the exit status and the termination log still show the error.
-            let _ = io::stderr().lock().write_all(&told);
-            Ok((Outcome::BadConfiguration, String::from_utf8_lossy(&told).into_owned()))
+            let _ = io::stderr().lock().write_all(journal::as_error(&told).as_bytes());
+            Ok((Outcome::BadConfiguration, told))
         }
         Err(error) => Err(error.into()),
     }

@@ -104,18 +104,36 @@ pub async fn ask(
     verb: &Verb,
     form: Form,
 ) -> Result<Answer, AskError> {
-    let request = request(host, token, verb, form).map_err(|error| AskError::Garbled(error.into()))?;
+    send(stream, request(host, token, route(verb), form)).await
+}
+
+/// Makes a proxy read its files. With `force`, it applies a change of its servers even if none of them answers. The answer
+/// is good if the files are active. The other arguments are those of [`ask`].
+pub async fn reload(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    host: &str,
+    token: Option<&str>,
+    force: bool,
+    form: Form,
+) -> Result<Answer, AskError> {
+    let route = (Method::POST, "/api/v1/reload".to_owned(), Some(json!({ "force": force })));
+    send(stream, request(host, token, route, form)).await
+}
+
+async fn send(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    request: Result<Request<Full<Bytes>>, hyper::http::Error>,
+) -> Result<Answer, AskError> {
+    let request = request.map_err(|error| AskError::Garbled(error.into()))?;
     let answer = timeout(ANSWER_TIMEOUT, exchange(stream, request)).await.map_err(|_| AskError::Timeout)?;
     read(&answer.map_err(AskError::Garbled)?)
 }
 
-fn request(
-    host: &str,
-    token: Option<&str>,
-    verb: &Verb,
-    form: Form,
-) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
-    let (method, path, body) = match verb {
+/// Method, path and body.
+type Route = (Method, String, Option<Value>);
+
+fn route(verb: &Verb) -> Route {
+    match verb {
         Verb::Status => (Method::GET, "/api/v1/status".to_owned(), None),
         Verb::Offenders { limit } => (Method::GET, format!("/api/v1/offenders?limit={limit}"), None),
         Verb::Locked => (Method::GET, "/api/v1/locked".to_owned(), None),
@@ -132,7 +150,15 @@ fn request(
         Verb::Check => (Method::GET, "/api/v1/check".to_owned(), None),
         Verb::Report { days } => (Method::GET, format!("/api/v1/report?days={days}"), None),
         Verb::PodStatus => (Method::GET, "/statusz".to_owned(), None),
-    };
+    }
+}
+
+fn request(
+    host: &str,
+    token: Option<&str>,
+    (method, path, body): Route,
+    form: Form,
+) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
     let accepted = match form {
         Form::Text => "text/plain",
         Form::Json => "application/json",

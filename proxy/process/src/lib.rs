@@ -3,4 +3,5 @@
 pub mod dual_stack;
 pub mod environment;
 pub mod http_port;
+pub mod journal;
 pub mod logging;

@@ -16,6 +16,8 @@ use tracing_subscriber::fmt::{FormatFields, MakeWriter};
 use tracing_subscriber::layer::{Layer as _, SubscriberExt as _};
 use tracing_subscriber::{Registry, fmt as layers, reload};
 
+use crate::journal;
+
 /// The format of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum LogFormat {
@@ -49,22 +51,38 @@ impl LogHandle {
 pub fn init(format: Option<LogFormat>, level: LogLevel) -> Result<LogHandle, LoggingError> {
     let terminal = io::stderr().is_terminal();
     let format = format.unwrap_or(if terminal { LogFormat::Text } else { LogFormat::Json });
-    let (subscriber, handle) = subscriber(format, level, terminal, io::stderr);
+    let output = if terminal {
+        Output::Terminal
+    } else if journal::is_stderr() {
+        Output::Journal
+    } else {
+        Output::Other
+    };
+    let (subscriber, handle) = subscriber(format, level, output, io::stderr);
     set_global_default(subscriber).map_err(|_| LoggingError::AlreadySetUp)?;
     Ok(handle)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Output {
+    Terminal,
+    Journal,
+    Other,
 }
 
 fn subscriber<W>(
     format: LogFormat,
     level: LogLevel,
-    colours: bool,
+    output: Output,
     writer: W,
 ) -> (impl tracing::Subscriber + Send + Sync, LogHandle)
 where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
+    let colours = output == Output::Terminal;
     let (filter, handle) = reload::Layer::new(filter(level));
-    let events = layers::layer().with_writer(OneLine { writer, format, colours });
+    let events =
+        layers::layer().with_writer(OneLine { writer, format, colours, is_journal: output == Output::Journal });
     let events = match format {
         LogFormat::Text => events.with_ansi(colours).with_target(false).fmt_fields(QuotedFields).boxed(),
         LogFormat::Json => events.json().flatten_event(true).with_span_list(false).boxed(),
@@ -130,13 +148,19 @@ struct OneLine<W> {
     writer: W,
     format: LogFormat,
     colours: bool,
+    is_journal: bool,
 }
 
 impl<'a, W: MakeWriter<'a>> MakeWriter<'a> for OneLine<W> {
     type Writer = OneLineWriter<W::Writer>;
 
     fn make_writer(&'a self) -> Self::Writer {
-        OneLineWriter { writer: self.writer.make_writer(), format: self.format, colours: self.colours }
+        OneLineWriter { writer: self.writer.make_writer(), format: self.format, colours: self.colours, prefix: "" }
+    }
+
+    fn make_writer_for(&'a self, event: &tracing::Metadata<'_>) -> Self::Writer {
+        let prefix = if self.is_journal { journal::prefix(*event.level()) } else { "" };
+        OneLineWriter { prefix, ..self.make_writer() }
     }
 }
 
@@ -145,6 +169,7 @@ struct OneLineWriter<W> {
     writer: W,
     format: LogFormat,
     colours: bool,
+    prefix: &'static str,
 }
 
 impl<W: Write> Write for OneLineWriter<W> {
@@ -157,9 +182,10 @@ impl<W: Write> Write for OneLineWriter<W> {
                 LogFormat::Text => escaped_line(body, self.colours),
                 LogFormat::Json => terminal::json(body) + "\n",
             };
-            self.writer.write_all(line.as_bytes())?;
+            self.writer.write_all([self.prefix, &line].concat().as_bytes())?;
         } else {
-            self.writer.write_all(event)?;
+            // In one write, or the lines of two threads could mix.
+            self.writer.write_all(&[self.prefix.as_bytes(), event].concat())?;
         }
         Ok(event.len())
     }
@@ -222,7 +248,7 @@ mod tests {
     fn log(format: LogFormat, level: LogLevel, events: impl FnOnce(&LogHandle)) -> Vec<String> {
         let captured = Captured::default();
         let writer = captured.clone();
-        let (subscriber, handle) = subscriber(format, level, false, move || writer.clone());
+        let (subscriber, handle) = subscriber(format, level, Output::Other, move || writer.clone());
         with_default(subscriber, || events(&handle));
         captured.lines()
     }

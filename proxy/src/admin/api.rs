@@ -1,10 +1,11 @@
-//! The trait that provides the JSON API's answers.
+//! The traits that provide the JSON API's answers.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use bindproxy_help_desk::api::{
-    CheckReport, Explanation, FlushReport, FlushRequest, LockedAccounts, Offenders, Report, SprayReport, StatusReport,
-    Unresolved,
+    CheckReport, Explanation, FlushReport, FlushRequest, LockedAccounts, Offenders, ReloadReport, ReloadRequest,
+    Report, SprayReport, StatusReport, Unresolved,
 };
 use bindproxy_status::PodStatus;
 
@@ -52,4 +53,9 @@ pub trait AdminApi: Send + Sync {
     }
     /// Updates the gauges that are only computed for a scrape. Called before the metrics are rendered.
     fn before_scrape(&self) {}
+}
+
+pub trait Reload: Send + Sync {
+    /// Reads the configuration files now, and returns the verdict.
+    fn on_request(self: Arc<Self>, request: ReloadRequest) -> Awaited<'static, ReloadReport>;
 }

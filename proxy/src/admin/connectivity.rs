@@ -9,9 +9,9 @@ use bindproxy_help_desk::api::{CheckFinding, CheckReport, CheckResult};
 use bindproxy_help_desk::words::rfc3339;
 use tokio::task::JoinError;
 
-use super::guesses;
 use super::logins::{LoginProblem, Logins};
 use super::named_entries::NamedEntries;
+use super::{guesses, own_certificates};
 use crate::config::{Listener, ListenerTls, Pin, Problem, SoftLockout, unwritable_audit_file, unwritable_state_folder};
 use crate::relay::Relays;
 use crate::upstream::check::diagnosis::diagnose;
@@ -76,6 +76,7 @@ pub async fn check_connectivity(
     }
     let now = i64::try_from(dialer.clock.since_1970().as_secs()).unwrap_or(i64::MAX);
     findings.extend(settings.pins.iter().filter(|pin| pin.is_due_for_renewal(now)).map(expiring_pin));
+    findings.extend(own_certificates::findings(settings, dialer.clock));
     findings.extend(unwritable_state_folder(&settings.config).map(as_warning));
     findings.extend(unwritable_audit_file(&settings.config).map(as_warning));
     CheckReport { findings }

@@ -12,13 +12,14 @@ pub mod flush_body;
 mod guesses;
 mod logins;
 mod named_entries;
+mod own_certificates;
 pub mod query;
 mod routes;
 pub mod search_explanation;
 
 use std::sync::Arc;
 
-pub use api::{AdminApi, Requester};
+pub use api::{AdminApi, Reload, Requester};
 use arc_swap::ArcSwapOption;
 pub use connections::LAST_ANSWERS;
 
@@ -37,6 +38,7 @@ pub struct AdminState {
     pub status: Arc<Status>,
     pub metrics: Arc<Metrics>,
     pub api: Arc<dyn AdminApi>,
+    pub reloader: Arc<dyn Reload>,
     pub token: SharedToken,
     /// The clock of the heartbeats.
     pub clock: Clock,

@@ -23,7 +23,7 @@ use super::{AdminState, flush_body};
 use crate::readiness::Admission;
 use crate::refusal::Denial;
 
-const PATHS: [&str; 15] = [
+const PATHS: [&str; 16] = [
     "GET /livez",
     "GET /readyz",
     "GET /startupz",
@@ -39,6 +39,7 @@ const PATHS: [&str; 15] = [
     "GET /api/v1/check",
     "GET /api/v1/report?days=N",
     "POST /api/v1/flush",
+    "POST /api/v1/reload",
 ];
 
 /// The body contains at most one bind name, and no real DN is this long.
@@ -59,6 +60,7 @@ pub(super) fn router(state: AdminState) -> Router {
         .route("/api/v1/check", get(check))
         .route("/api/v1/report", get(report))
         .route("/api/v1/flush", post(flush))
+        .route("/api/v1/reload", post(reload))
         .method_not_allowed_fallback(wrong_method)
         .route_layer(from_fn_with_state(state.clone(), cache));
     Router::new()
@@ -270,22 +272,9 @@ async fn flush(
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
 ) -> Response {
-    // Protects against cross-site request forgery. Any web page can make a browser POST `text/plain` or a form to
-    // 127.0.0.1. For `application/json`, the browser first asks for permission (a CORS preflight), which we never give.
-    let is_json = headers
-        .get(header::CONTENT_TYPE)
-        .and_then(|kind| kind.to_str().ok())
-        .is_some_and(|kind| is_media_type(kind, "application/json"));
-    if !is_json {
-        let message = "Content-Type: must be application/json";
-        return error(StatusCode::UNSUPPORTED_MEDIA_TYPE, message.to_owned());
-    }
-    let body = match body {
+    let body = match json_body(&headers, body) {
         Ok(body) => body,
-        Err(rejection) if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE => {
-            return error(StatusCode::PAYLOAD_TOO_LARGE, format!("body: longer than {MAX_BODY_BYTES} bytes"));
-        }
-        Err(_) => return error(StatusCode::BAD_REQUEST, "body: could not be read to its end".to_owned()),
+        Err((status, message)) => return error(status, message),
     };
     let request = match flush_body::parse(&body) {
         Ok(request) => request,
@@ -299,6 +288,36 @@ async fn flush(
     (status, answer(&headers, &report, text::flush)).into_response()
 }
 
+async fn reload(State(state): State<AdminState>, headers: HeaderMap, body: Result<Bytes, BytesRejection>) -> Response {
+    let body = match json_body(&headers, body) {
+        Ok(body) => body,
+        Err((status, message)) => return error(status, message),
+    };
+    let Ok(request) = serde_json::from_slice(&body) else {
+        return error(StatusCode::BAD_REQUEST, r#"body: write {} or {"force": true}"#.to_owned());
+    };
+    let report = state.reloader.on_request(request).await;
+    let status = if report.rejection.is_none() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    (status, answer(&headers, &report, text::reload)).into_response()
+}
+
+/// Returns the body of a request that changes something, or the status and the message of its refusal.
+fn json_body(headers: &HeaderMap, body: Result<Bytes, BytesRejection>) -> Result<Bytes, (StatusCode, String)> {
+    // Protects against cross-site request forgery. Any web page can make a browser POST `text/plain` or a form to
+    // 127.0.0.1. For `application/json`, the browser first asks for permission (a CORS preflight), which we never give.
+    let is_json = headers
+        .get(header::CONTENT_TYPE)
+        .and_then(|kind| kind.to_str().ok())
+        .is_some_and(|kind| is_media_type(kind, "application/json"));
+    if !is_json {
+        return Err((StatusCode::UNSUPPORTED_MEDIA_TYPE, "Content-Type: must be application/json".to_owned()));
+    }
+    body.map_err(|rejection| match rejection.status() {
+        status @ StatusCode::PAYLOAD_TOO_LARGE => (status, format!("body: longer than {MAX_BODY_BYTES} bytes")),
+        _ => (StatusCode::BAD_REQUEST, "body: could not be read to its end".to_owned()),
+    })
+}
+
 async fn no_such_path() -> Response {
     let report = ErrorReport {
         error: "this path does not exist".to_owned(),
@@ -309,7 +328,10 @@ async fn no_such_path() -> Response {
 }
 
 async fn wrong_method() -> Response {
-    error(StatusCode::METHOD_NOT_ALLOWED, "wrong method: flush needs POST, all other paths need GET".to_owned())
+    error(
+        StatusCode::METHOD_NOT_ALLOWED,
+        "wrong method: flush and reload need POST, all other paths need GET".to_owned(),
+    )
 }
 
 /// Returns the response for a request that took too long.

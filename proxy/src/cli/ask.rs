@@ -23,21 +23,58 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Sends a request to a running proxy and writes the answer to `out`. Returns [`Outcome::Fault`] if a member did not
 /// acknowledge a flush.
 pub fn run_verb(verb: &Verb, options: &AdminArgs, out: &mut impl Write) -> anyhow::Result<Outcome> {
-    if options.output == Output::Csv && !matches!(verb, Verb::Report { .. }) {
-        bail!("--output csv: only `report` has this form; write text or json");
+    let form = form(options.output, matches!(verb, Verb::Report { .. }))?;
+    let change = matches!(verb, Verb::Flush { .. } | Verb::FlushAll).then_some("flush");
+    let Some(proxy) = find_proxy(change, options)? else { return Ok(Outcome::BadConfiguration) };
+    let answer =
+        proxy.exchange(async |stream, host, token| bindproxy_client::ask(stream, host, token, verb, form).await)?;
+    let answer = answer.map_err(|error| proxy.explained(error))?;
+    out.write_all(answer.text.as_bytes())?;
+    Ok(if answer.is_good { Outcome::Done } else { Outcome::Fault })
+}
+
+pub(super) fn form(output: Output, is_report: bool) -> anyhow::Result<Form> {
+    match output {
+        Output::Text => Ok(Form::Text),
+        Output::Json => Ok(Form::Json),
+        Output::Csv if is_report => Ok(Form::Csv),
+        Output::Csv => bail!("--output csv: only `report` has this form; write text or json"),
     }
-    let configured = match admin_settings(verb, options) {
+}
+
+pub(super) struct RunningProxy {
+    admin: Admin,
+    token: Option<Zeroizing<String>>,
+}
+
+impl RunningProxy {
+    /// Connects, and calls `send` with the stream, the host and the token.
+    pub(super) fn exchange<T>(&self, send: impl AsyncFnOnce(TcpStream, &str, Option<&str>) -> T) -> anyhow::Result<T> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting")?;
+        let stream = runtime.block_on(self.admin.connect())?;
+        Ok(runtime.block_on(send(stream, &self.admin.authority(), self.token.as_deref().map(String::as_str))))
+    }
+
+    pub(super) fn explained(&self, error: AskError) -> anyhow::Error {
+        self.admin.explained(error)
+    }
+}
+
+/// Returns `None`, and says why, if the configuration does not tell which proxy is meant. `change` is the name of a
+/// command that changes something there.
+pub(super) fn find_proxy(change: Option<&str>, options: &AdminArgs) -> anyhow::Result<Option<RunningProxy>> {
+    let configured = match admin_settings(change, options) {
         Ok(configured) => configured,
         Err(NoAddress::Unclear(objection)) => {
             writeln!(io::stderr(), "{objection}")?;
-            return Ok(Outcome::BadConfiguration);
+            return Ok(None);
         }
         Err(NoAddress::Problems(problems)) => {
             writeln!(io::stderr(), "{problems}")?;
             if options.config.is_empty() {
                 writeln!(io::stderr(), "The proxy's address is unknown: correct the configuration, or use --admin.")?;
             }
-            return Ok(Outcome::BadConfiguration);
+            return Ok(None);
         }
     };
     let admin = match &options.admin {
@@ -49,19 +86,7 @@ pub fn run_verb(verb: &Verb, options: &AdminArgs, out: &mut impl Write) -> anyho
         (None, Some(file)) => Some(read_token("admin.tokenFile", file)?),
         (None, None) => None,
     };
-    let form = match options.output {
-        Output::Text => Form::Text,
-        Output::Json => Form::Json,
-        Output::Csv => Form::Csv,
-    };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting")?;
-    let answer = runtime.block_on(async {
-        let (stream, host) = (admin.connect().await?, admin.authority());
-        let asked = bindproxy_client::ask(stream, &host, token.as_deref().map(String::as_str), verb, form).await;
-        asked.map_err(|error| admin.explained(error))
-    })?;
-    out.write_all(answer.text.as_bytes())?;
-    Ok(if answer.is_good { Outcome::Done } else { Outcome::Fault })
+    Ok(Some(RunningProxy { admin, token }))
 }
 
 /// The reason why no proxy is asked.
@@ -78,7 +103,7 @@ impl From<config::Problems> for NoAddress {
 }
 
 /// Returns `admin` of the configuration that the command line names or that `run` would find, or the defaults.
-fn admin_settings(verb: &Verb, options: &AdminArgs) -> Result<config::Admin, NoAddress> {
+fn admin_settings(change: Option<&str>, options: &AdminArgs) -> Result<config::Admin, NoAddress> {
     if !options.config.is_empty() {
         return Ok(config::admin_of(&config::read::files(&config_files::named(&options.config))?)?);
     }
@@ -87,8 +112,9 @@ fn admin_settings(verb: &Verb, options: &AdminArgs) -> Result<config::Admin, NoA
         return Ok(config::Admin::default());
     }
     let found = Found::read();
-    let is_flush = matches!(verb, Verb::Flush { .. } | Verb::FlushAll);
-    if is_flush && let Some(objection) = found.objection() {
+    if let Some(change) = change
+        && let Some(objection) = found.objection(change)
+    {
         return Err(NoAddress::Unclear(objection));
     }
     if let Some(warning) = found.warning() {
@@ -103,12 +129,12 @@ fn admin_settings(verb: &Verb, options: &AdminArgs) -> Result<config::Admin, NoA
     let mut admin = if layers.is_empty() { config::Admin::default() } else { config::admin_of(&layers)? };
     if let Some((file, _)) = forbidden.first().filter(|_| layers.file_of("admin.address").is_none()) {
         // The unreadable file may set `admin.address`, so the default address is only a guess. Another process may
-        // listen there: send it no token, and warn before a flush.
+        // listen there: send it no token, and warn before a change.
         admin.token_file = None;
-        if is_flush {
+        if let Some(change) = change {
             let (file, address) = (file.display(), admin.address);
             warn(&format!(
-                "this user may not read {file}, so the flush goes to {address}; --admin names another proxy"
+                "this user may not read {file}, so the {change} goes to {address}; --admin names another proxy"
             ));
         }
     }

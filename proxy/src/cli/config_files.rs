@@ -75,11 +75,11 @@ impl Found {
     }
 
     /// Returns why nothing may be changed at a proxy: the file that is left out may name another one than the rest.
-    pub(super) fn objection(&self) -> Option<String> {
+    pub(super) fn objection(&self, change: &str) -> Option<String> {
         let remedy = "name the proxy with --admin, or its configuration with --config";
         self.distrust.map(|distrust| {
             format!(
-                "./{LOCAL_FILE} {distrust}, so it is not clear which proxy is meant, and nothing is flushed; {remedy}"
+                "./{LOCAL_FILE} {distrust}, so it is not clear which proxy is meant, and nothing is {change}ed; {remedy}"
             )
         })
     }

@@ -18,6 +18,7 @@ pub mod connectivity;
 mod manual;
 mod ownership;
 pub mod probe;
+pub mod reload;
 pub mod termination_log;
 
 pub use config_files::ConfigFiles;
@@ -45,6 +46,8 @@ pub enum Command {
     Run(RunArgs),
     /// Check a configuration, and print its hash or every problem.
     Check(CheckArgs),
+    /// Make a running proxy read its files now; exits with 1 if they do not become active.
+    Reload(ReloadArgs),
     /// Show the effect of a stale password without and with the proxy, on an embedded directory.
     Demo(DemoArgs),
     /// Show a running proxy's upstreams, relays, connections and cache.
@@ -88,6 +91,9 @@ pub struct RunArgs {
     /// Number of threads that serve clients [default: one for each core].
     #[arg(long, env = "BINDPROXY_WORKERS", value_name = "N")]
     pub workers: Option<NonZeroU16>,
+    /// With false, a change of the directory servers is applied even if none of them answers.
+    #[arg(long, env = "BINDPROXY_REQUIRE_DIRECTORY", value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set)]
+    pub require_directory: bool,
     /// File for the error message if the process exits with 1 or 2, such as /dev/termination-log in Kubernetes.
     #[arg(long, env = TERMINATION_LOG_VARIABLE, value_name = "FILE")]
     pub termination_log: Option<PathBuf>,
@@ -192,6 +198,17 @@ pub struct AdminArgs {
     /// Output format.
     #[arg(long, short, env = "BINDPROXY_OUTPUT", value_enum, value_name = "FORM", default_value_t)]
     pub output: Output,
+}
+
+/// Arguments of `reload`.
+#[derive(Clone, Debug, Args)]
+pub struct ReloadArgs {
+    /// Apply a change of the directory servers even if none of them answers, as SIGHUP does.
+    #[arg(long)]
+    pub force: bool,
+    /// The proxy to ask.
+    #[command(flatten)]
+    pub admin: AdminArgs,
 }
 
 /// Arguments of `offenders`.

@@ -21,8 +21,12 @@ use crate::tls::{self, Identity, MaterialError, MaterialFile, PeerError, PeerTls
 pub struct Material {
     /// For listeners with TLS; present if `serverTLS` is.
     pub server_tls: Option<tls::ServerConfigs>,
+    /// The DNS names and IP addresses in the certificate of `server_tls`.
+    pub server_names: Vec<String>,
     /// By upstream name; present for every upstream whose `tls.mode` is not `Disabled`.
     pub upstream_tls: BTreeMap<String, Arc<rustls::ClientConfig>>,
+    /// The hash of the files from which `upstream_tls` was made.
+    pub upstream_tls_hash: [u8; 32],
     /// By the names of relay and target; present for every target whose `tls.mode` is not `Disabled`.
     pub relay_tls: BTreeMap<(String, String), Arc<rustls::ClientConfig>>,
     /// For the syslog server of `audit`; present if its `tls.mode` is not `Disabled`.
@@ -49,11 +53,25 @@ impl Material {
         self.certificates.retain(|certificate| !fresh.has_tls_for(&certificate.role));
         self.certificates.extend(fresh.certificates.iter().filter(|new| fresh.has_tls_for(&new.role)).cloned());
         self.pins = fresh.pins;
-        self.server_tls = fresh.server_tls.or(self.server_tls.take());
+        if fresh.server_tls.is_some() {
+            self.server_tls = fresh.server_tls;
+            self.server_names = fresh.server_names;
+        }
         self.upstream_tls.extend(fresh.upstream_tls);
+        self.upstream_tls_hash = fresh.upstream_tls_hash;
         self.relay_tls.extend(fresh.relay_tls);
         self.syslog_tls = fresh.syslog_tls.or(self.syslog_tls.take());
         self.cluster = fresh.cluster.or(self.cluster.take());
+    }
+
+    /// Goes back to the authorities, pins and client certificates with which `working` reaches the same upstreams.
+    pub fn keep_upstream_tls(&mut self, working: &Self) {
+        self.upstream_tls.clone_from(&working.upstream_tls);
+        self.upstream_tls_hash = working.upstream_tls_hash;
+        self.certificates.retain(|it| !it.role.starts_with("upstream-"));
+        self.certificates.extend(working.certificates.iter().filter(|it| it.role.starts_with("upstream-")).cloned());
+        self.pins.retain(|pin| !pin.field.starts_with("upstreams"));
+        self.pins.extend(working.pins.iter().filter(|pin| pin.field.starts_with("upstreams")).cloned());
     }
 
     fn has_tls_for(&self, role: &str) -> bool {
@@ -113,7 +131,14 @@ const SHORT_TOKEN_BYTES: usize = 16;
 
 /// Reads all files that `config` names and adds their problems to `report`. The paths must be absolute.
 pub(crate) fn load(config: &Config, surroundings: &Surroundings, report: &mut Report) -> Material {
-    let mut loading = Loading { surroundings, report, certificates: Vec::new(), pins: Vec::new() };
+    let mut loading = Loading {
+        surroundings,
+        report,
+        certificates: Vec::new(),
+        pins: Vec::new(),
+        server_names: Vec::new(),
+        parsed_files: blake3::Hasher::new(),
+    };
     let hash_key = loading.hash_key("cache.keyFile", config.cache.key_file.as_deref());
     // Equal keys mean that no rotation is in progress. So both files can stay configured for ever, and a rotation
     // changes only their contents and not the configuration.
@@ -125,6 +150,7 @@ pub(crate) fn load(config: &Config, surroundings: &Surroundings, report: &mut Re
         .map(|key| SharedKeys { current: key.expose(), previous: previous_hash_key.as_ref().map(HashKey::expose) });
     let server_tls = config.server_tls.as_ref().and_then(|tls| loading.server(tls, shared));
     let mut upstream_tls = BTreeMap::new();
+    loading.parsed_files.reset();
     for (index, upstream) in config.upstreams.iter().enumerate() {
         if upstream.tls.mode != UpstreamTlsMode::Disabled
             && let Some(client) =
@@ -133,6 +159,7 @@ pub(crate) fn load(config: &Config, surroundings: &Surroundings, report: &mut Re
             upstream_tls.insert(upstream.name.clone(), client);
         }
     }
+    let upstream_tls_hash = loading.parsed_files.finalize().into();
     let mut relay_tls = BTreeMap::new();
     for (index, relay) in config.relays.iter().enumerate() {
         for (place, target) in relay.targets.iter().enumerate() {
@@ -153,11 +180,13 @@ pub(crate) fn load(config: &Config, surroundings: &Surroundings, report: &mut Re
     let admin_token = loading.admin_token(config.admin.token_file.as_deref());
     let directory_login = config.directory.as_ref().and_then(|directory| loading.directory_login(directory));
     let cluster = config.cluster.as_ref().and_then(|cluster| loading.cluster(cluster));
-    let Loading { certificates, pins, .. } = loading;
+    let Loading { certificates, pins, server_names, .. } = loading;
     let files = named_files(config);
     Material {
         server_tls,
+        server_names,
         upstream_tls,
+        upstream_tls_hash,
         relay_tls,
         syslog_tls,
         cluster,
@@ -176,6 +205,9 @@ struct Loading<'a> {
     report: &'a mut Report,
     certificates: Vec<CertificateExpiry>,
     pins: Vec<Pin>,
+    server_names: Vec<String>,
+    /// Hashes the certificates and keys as they are read. A second read might find other contents.
+    parsed_files: blake3::Hasher,
 }
 
 impl Loading<'_> {
@@ -210,7 +242,9 @@ impl Loading<'_> {
             // The missing authorities are reported already. The proxy never falls back to a weaker configuration.
             (ClientCertificate::Optional | ClientCertificate::Required, None) => return None,
         };
-        match tls::server_config(identity?, clients, tls.min_version, shared) {
+        let identity = identity?;
+        self.server_names = identity.host_names();
+        match tls::server_config(identity, clients, tls.min_version, shared) {
             Ok(config) => Some(config),
             Err(error) => {
                 self.report.problem("serverTLS", &[], error.to_string(), error.remedy());
@@ -357,7 +391,9 @@ impl Loading<'_> {
         (path, file): (&str, &Path),
         take: impl FnOnce(MaterialFile) -> Result<T, MaterialError>,
     ) -> Option<T> {
-        let read = MaterialFile::read(&self.contents(path, file)?);
+        let contents = self.contents(path, file)?;
+        self.parsed_files.update(blake3::hash(&contents).as_bytes());
+        let read = MaterialFile::read(&contents);
         let skipped = read.skipped().to_vec();
         for part in &skipped {
             self.report.warning(path, &[], format!("{}: {part}", file.display()), part.remedy());

@@ -92,6 +92,7 @@ impl Control {
             metrics: shared.metrics.clone(),
             api,
             token: reloader.admin_token(),
+            reloader,
             clock: shared.clock,
         };
         let socket = match tokio::net::TcpListener::from_std(admin_socket) {

@@ -7,10 +7,13 @@ mod discovery;
 mod drain;
 mod drain_times;
 mod listeners;
+mod new_servers;
 mod reload;
+pub(crate) mod reload_socket;
 pub mod run;
 pub mod state_file;
 mod status_page;
+mod systemd;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -3,20 +3,28 @@
 //! A configuration is rejected as a whole if it does not parse, refers to a missing file, or changes a field that needs
 //! a restart. The previous one stays active, and `/configz` and a metric show the error. Its certificates and keys
 //! are still renewed.
+//!
+//! A change of the directory servers is also rejected until one of them answers (`new_servers`).
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bindproxy_core::store::HashKey;
-use bindproxy_help_desk::api::ModeReport;
+use bindproxy_help_desk::api::{ModeReport, ReloadReport, ReloadRequest};
 use bindproxy_process::logging::LogHandle;
+use bindproxy_status::HOW_TO_INSIST;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 
+use super::new_servers::{self, Answer, Servers};
+use crate::admin::api::Reload;
+use crate::cluster::peers::Awaited;
 use crate::cluster::start::key_ids;
 use crate::config::{self, AdminToken, Config, Fingerprint, Loaded, Overrides, Problems, RestartOnly};
+use crate::readiness::Reach;
 use crate::relay::{RelayError, Relays};
 use crate::upstream::check::refresh::Change;
 use crate::upstream::discover::endpoints::TargetError;
@@ -26,6 +34,9 @@ use crate::worker::{Order, Shared};
 /// Interval between checks of the configuration files. The kubelet takes up to a minute to swap them; after a manual
 /// edit, SIGHUP reloads at once.
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
+
+/// How long `bindproxy reload` waits for the verdict. The admin port ends a request after 15 s.
+const VERDICT_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// The most times that one reload loads the files while they keep changing.
 const MAX_LOADS: u32 = 5;
@@ -48,12 +59,34 @@ pub struct Reloader {
     active: parking_lot::Mutex<Active>,
     /// One change of the settings at a time, because each builds on the one before.
     change_lock: Semaphore,
+    requires_directory: AtomicBool,
 }
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cause {
+    /// A changed file, or `bindproxy reload`.
+    Change,
+    /// No server answered at the last attempt.
+    Retry,
+    /// SIGHUP or `bindproxy reload --force`, which ask no server.
+    Insistence,
+}
+
+/// One reload, with the answers that it has got so far.
+struct Attempt {
+    cause: Cause,
+    answers: Vec<(Servers, Answer)>,
+}
+
+/// A reload cannot go on before the servers of this configuration were asked. Nothing has changed.
+struct NotAsked(Box<Loaded>);
 
 struct Seen {
     files: Vec<PathBuf>,
     fingerprint: Fingerprint,
     certificate_roles: Vec<String>,
+    /// They would be applied if a server answered, so each poll asks again.
+    waits_for_server: bool,
 }
 
 /// The configuration in use.
@@ -84,6 +117,8 @@ pub(super) enum ReloadError {
     Problems(#[from] Problems),
     #[error("{0} changed: that needs a restart")]
     NeedsRestart(&'static str),
+    #[error("upstreams: the change waits until one of its servers answers: {0}; {HOW_TO_INSIST}")]
+    NoServerAnswers(String),
     #[error(transparent)]
     Settings(#[from] TargetError),
     #[error(transparent)]
@@ -103,7 +138,7 @@ impl Reloader {
         let files = loaded.material.files.clone();
         // Uses the fingerprint from the first load, to notice files that changed since then.
         let fingerprint = loaded.fingerprint.unwrap_or_else(|| Fingerprint::of(&files));
-        let seen = Seen { fingerprint, files, certificate_roles: Vec::new() };
+        let seen = Seen { fingerprint, files, certificate_roles: Vec::new(), waits_for_server: false };
         let reloader = Self {
             shared,
             settings,
@@ -116,6 +151,7 @@ impl Reloader {
             seen: parking_lot::Mutex::new(seen),
             active: parking_lot::Mutex::new(Active::of(loaded.clone())),
             change_lock: Semaphore::new(1),
+            requires_directory: AtomicBool::new(true),
         };
         reloader.announce(loaded);
         reloader
@@ -134,55 +170,153 @@ impl Reloader {
         self.settings.load().config.drain.timeout_seconds.duration()
     }
 
+    /// With `false`, a change of the servers is applied without asking them.
+    pub fn require_directory(&self, is_required: bool) {
+        self.requires_directory.store(is_required, Ordering::Relaxed);
+    }
+
     /// Checks the files periodically and reloads them after a change. Never returns.
     pub async fn watch(self: Arc<Self>) {
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
-            let changed = {
-                let seen = self.seen.lock();
-                Fingerprint::of(&seen.files) != seen.fingerprint
-            };
             // A rejected configuration may name other files than the active one.
             let is_rejecting = self.shared.status.config().error.is_some();
-            if changed || (is_rejecting && self.active.lock().changed().is_some()) {
+            if self.have_files_changed() || (is_rejecting && self.active.lock().changed().is_some()) {
                 tracing::info!("a configuration file changed, reloading");
-                self.reload().await;
+                self.reload_for(Cause::Change).await;
+            } else if self.seen.lock().waits_for_server {
+                self.reload_for(Cause::Retry).await;
             }
         }
     }
 
-    /// Loads and applies the configuration. An error is logged, counted and shown in `/configz`.
+    fn have_files_changed(&self) -> bool {
+        let seen = self.seen.lock();
+        Fingerprint::of(&seen.files) != seen.fingerprint
+    }
+
+    async fn until_files_change(&self) {
+        while !self.have_files_changed() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Loads and applies the configuration, whether or not its servers answer. An error is logged, counted and shown in
+    /// `/configz`.
     pub async fn reload(&self) {
-        let _permit = self.change_lock.acquire().await;
-        let applied = match self.load() {
-            Ok(loaded) => self.apply(&loaded).await.map(|()| loaded),
-            Err(problems) => Err(problems.into()),
-        };
-        match applied {
-            Ok(loaded) => {
-                self.announce(&loaded);
-                self.shared.metrics.reload(true);
-                tracing::info!(hash = %loaded.hash, "configuration reloaded");
-                *self.active.lock() = Active::of(loaded);
-            }
-            Err(error) => {
-                self.renew().await;
-                self.shared.metrics.reload(false);
-                self.shared.status.set_config_error(&error.to_string(), unix_now());
-                tracing::error!(%error, "new configuration rejected; the previous one stays active");
+        self.reload_for(Cause::Insistence).await;
+    }
+
+    /// Holds no lock while it asks servers, so that one that hangs holds up neither a correction nor DNS discovery. The
+    /// files may have changed by the time of the answer, and so they are loaded anew.
+    async fn reload_for(&self, cause: Cause) -> ReloadReport {
+        let mut attempt = Attempt { cause, answers: Vec::new() };
+        loop {
+            let NotAsked(candidate) = match self.try_reload(&mut attempt).await {
+                Ok(report) => return report,
+                Err(not_asked) => not_asked,
+            };
+            let mark = self.settings.load().targets.check_mark.clone();
+            tokio::select! {
+                answer = new_servers::ask(&candidate, &mark, self.shared.clock) => {
+                    attempt.answers.push((Servers::of(&candidate), answer));
+                }
+                () = self.until_files_change() => {}
             }
         }
+    }
+
+    async fn try_reload(&self, attempt: &mut Attempt) -> Result<ReloadReport, NotAsked> {
+        let _permit = self.change_lock.acquire().await;
+        if attempt.cause == Cause::Retry && self.have_files_changed() {
+            attempt.cause = Cause::Change;
+        }
+        let loaded = match self.load() {
+            Ok(loaded) => loaded,
+            Err(problems) => return self.reject(problems.into(), None, attempt).await,
+        };
+        let restart_only = refuse_restart_only(&self.settings.load().config, &loaded.config);
+        let applied = match restart_only {
+            Err(error) => Err(error),
+            Ok(()) => match self.answer_for(&loaded, attempt)? {
+                Ok(()) => self.apply(&loaded).await,
+                Err(faults) => Err(ReloadError::NoServerAnswers(faults)),
+            },
+        };
+        if let Err(error) = applied {
+            return self.reject(error, Some(&loaded), attempt).await;
+        }
+        self.announce(&loaded);
+        self.shared.metrics.reload(true);
+        tracing::info!(hash = %loaded.hash, "configuration reloaded");
+        *self.active.lock() = Active::of(loaded);
+        self.seen.lock().waits_for_server = false;
+        Ok(self.report(None))
+    }
+
+    /// Returns what the servers of `candidate` have answered, or a good answer if they need not be asked.
+    ///
+    /// The health of the present servers does not matter: an outage must neither block the move to a server that works,
+    /// nor let a typing error in. But a proxy that has never reached a server has nothing to lose.
+    fn answer_for(&self, candidate: &Loaded, attempt: &Attempt) -> Result<Answer, NotAsked> {
+        let servers = Servers::of(candidate);
+        let has_reached_one = self.shared.status.readiness().reach() != Reach::Never
+            || self.settings.load().targets.iter().any(|target| target.has_answered());
+        let is_required = attempt.cause != Cause::Insistence && self.requires_directory.load(Ordering::Relaxed);
+        if !is_required || !has_reached_one || servers == Servers::of(&self.active.lock().loaded) {
+            return Ok(Ok(()));
+        }
+        match attempt.answers.iter().find(|(asked, _)| *asked == servers) {
+            Some((_, answer)) => Ok(answer.clone()),
+            None => Err(NotAsked(Box::new(candidate.clone()))),
+        }
+    }
+
+    async fn reject(
+        &self,
+        error: ReloadError,
+        rejected: Option<&Loaded>,
+        attempt: &Attempt,
+    ) -> Result<ReloadReport, NotAsked> {
+        let renewal = self.renew(rejected, attempt).await?;
+        self.seen.lock().waits_for_server = renewal.is_err() || matches!(error, ReloadError::NoServerAnswers(_));
+        if attempt.cause != Cause::Retry {
+            self.shared.metrics.reload(false);
+            tracing::error!(%error, "new configuration rejected; the previous one stays active");
+        }
+        self.shared.status.set_config_error(&error.to_string(), unix_now());
+        Ok(self.report(Some(error.to_string())))
+    }
+
+    fn report(&self, rejection: Option<String>) -> ReloadReport {
+        ReloadReport { config_hash: self.shared.status.config().hash.clone(), rejection }
     }
 
     /// Applies the active configuration again if the files that it names have changed. Otherwise a typo in the new
     /// configuration would keep a renewed certificate from being loaded, until the old one expires.
-    async fn renew(&self) {
-        let renewed = {
-            let mut active = self.active.lock();
-            let Some(fingerprint) = active.changed() else { return };
-            active.fingerprint = Some(fingerprint);
-            active.loaded.renewed()
-        };
+    ///
+    /// The TLS files of the upstreams are taken only if a server answers with them. Returns that answer.
+    async fn renew(&self, rejected: Option<&Loaded>, attempt: &Attempt) -> Result<Answer, NotAsked> {
+        let changed = self.active.lock().changed();
+        if changed.is_none() && !self.seen.lock().waits_for_server {
+            return Ok(Ok(()));
+        }
+        let active = self.active.lock().loaded.clone();
+        let mut renewed = active.renewed();
+        let answer = self.answer_for(&renewed, attempt)?;
+        if answer.is_err() {
+            renewed.material.keep_upstream_tls(&active.material);
+        }
+        // The change names another reader account, so the file has that one's password. The present account would
+        // count it as a failure.
+        if rejected.is_some_and(|rejected| reader_name(rejected) != reader_name(&active)) {
+            renewed.material.directory_login.clone_from(&active.material.directory_login);
+        }
+        if changed.is_some() {
+            self.active.lock().fingerprint = changed;
+        } else if Servers::of(&renewed) == Servers::of(&active) {
+            return Ok(answer);
+        }
         match self.apply(&renewed).await {
             Ok(()) => {
                 self.announce_material(&renewed);
@@ -191,6 +325,7 @@ impl Reloader {
             }
             Err(error) => tracing::error!(%error, "cannot use the changed files of the active configuration"),
         }
+        Ok(answer)
     }
 
     /// Loads the files, and loads them again if they changed meanwhile. Otherwise an old certificate beside its new key
@@ -215,7 +350,6 @@ impl Reloader {
 
     async fn apply(&self, loaded: &Loaded) -> Result<(), ReloadError> {
         let present = self.settings.load_full();
-        refuse_restart_only(&present.config, &loaded.config)?;
         let relays = self.relays.prepare(loaded, &self.shared.metrics)?;
         let next = Settings::build(loaded, &self.shared.metrics, Some(&present))?;
         // Keep using the present servers until DNS has listed those of a new upstream.
@@ -295,6 +429,29 @@ impl Reloader {
             tracing::warn!("{warning}");
         }
     }
+}
+
+impl Reload for Reloader {
+    fn on_request(self: Arc<Self>, ReloadRequest { force }: ReloadRequest) -> Awaited<'static, ReloadReport> {
+        let cause = if force { Cause::Insistence } else { Cause::Change };
+        let reloader = self.clone();
+        // A task of its own, so that a client that hangs up leaves no configuration half applied.
+        let reload = tokio::spawn(async move { reloader.reload_for(cause).await });
+        Box::pin(async move {
+            match tokio::time::timeout(VERDICT_TIMEOUT, reload).await {
+                Ok(Ok(report)) => report,
+                Ok(Err(error)) => self.report(Some(error.to_string())),
+                Err(_) => {
+                    let fault = format!("none has within {} s", VERDICT_TIMEOUT.as_secs());
+                    self.report(Some(ReloadError::NoServerAnswers(fault).to_string()))
+                }
+            }
+        })
+    }
+}
+
+fn reader_name(loaded: &Loaded) -> Option<&str> {
+    Some(&loaded.material.directory_login.as_ref()?.name)
 }
 
 /// Returns the wall-clock time in Unix seconds, for display only.

@@ -10,7 +10,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::config::{self, Overrides, Problems};
 use crate::net::descriptors;
-use crate::server::{Server, StartError};
+use crate::server::{Server, StartError, reload_socket, systemd};
 
 #[derive(Debug, Error)]
 pub enum RunError {
@@ -30,6 +30,7 @@ pub fn run(
     files: &[PathBuf],
     overrides: &Overrides,
     workers: Option<usize>,
+    require_directory: bool,
     log: Option<LogHandle>,
 ) -> Result<(), RunError> {
     // Handle signals before anything slow. The first process of a container has no default signal handlers: an early
@@ -46,6 +47,7 @@ pub fn run(
     descriptors::raise_limit();
     let workers = workers.unwrap_or_else(default_workers);
     let server = Server::start(&loaded, workers, log)?;
+    server.reloader.require_directory(require_directory);
     for (name, address) in server.addresses() {
         tracing::info!(listener = %name, %address, "listening");
     }
@@ -69,7 +71,11 @@ pub fn run(
         config = %loaded.hash,
         "{ready}"
     );
-    let reason = runtime.block_on(signals.wait_for_stop(&server));
+    let reason = runtime.block_on(async {
+        reload_socket::open(server.reloader.clone());
+        tokio::spawn(systemd::notify_when_listening(server.shared.status.clone()));
+        signals.wait_for_stop(&server).await
+    });
     let timeout = server.reloader.drain_timeout();
     tracing::info!(reason, timeout_seconds = timeout.as_secs(), "draining");
     let status = server.shared.status.clone();

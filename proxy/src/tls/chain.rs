@@ -152,7 +152,7 @@ fn subject(certificate: &X509Certificate<'_>) -> String {
 }
 
 /// Returns the DNS names and IP addresses of a certificate. TLS clients ignore the name in its subject.
-fn host_names(certificate: &X509Certificate<'_>) -> Vec<String> {
+pub(super) fn host_names(certificate: &X509Certificate<'_>) -> Vec<String> {
     let names = certificate.subject_alternative_name().ok().flatten();
     let names = names.iter().flat_map(|extension| &extension.value.general_names);
     let hosts = names.filter_map(|name| match name {

@@ -48,6 +48,14 @@ impl Identity {
 }
 
 impl Identity {
+    /// Returns the DNS names and IP addresses in the key's own certificate.
+    pub fn host_names(&self) -> Vec<String> {
+        match self.certified.cert.first().map(|own| X509Certificate::from_der(own)) {
+            Some(Ok((_, own))) => super::chain::host_names(&own),
+            Some(Err(_)) | None => Vec::new(),
+        }
+    }
+
     /// Returns the time closest to `now_unix` at which the first certificate is valid, to check everything except the
     /// validity period.
     pub fn moment_of_validity(&self, now_unix: i64) -> UnixTime {

@@ -37,6 +37,8 @@ pub struct Settings {
     pub hash: String,
     /// The certificate and settings of LDAPS and StartTLS listeners.
     pub server_tls: Option<ServerConfigs>,
+    /// The DNS names and IP addresses in that certificate.
+    pub server_names: Vec<String>,
     /// TLS to the syslog server of `audit`.
     pub syslog_tls: Option<Arc<ClientConfig>>,
     pub certificates: Vec<CertificateExpiry>,
@@ -80,6 +82,7 @@ impl Settings {
         Ok(Arc::new(Self {
             hash: loaded.hash.to_string(),
             server_tls: loaded.material.server_tls.clone(),
+            server_names: loaded.material.server_names.clone(),
             syslog_tls: loaded.material.syslog_tls.clone(),
             certificates: loaded.material.certificates.clone(),
             pins: loaded.material.pins.clone(),

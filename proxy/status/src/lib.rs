@@ -18,6 +18,9 @@ pub use self::state_file::{StateFileReport, UnreadFile, UnreadReason};
 pub use self::unprotected_reason::UnprotectedReason;
 pub use self::upstream_reason::UpstreamReason;
 
+/// The end of [`PodStatus::config_error`] while a change waits for one of its servers. The operator replaces it.
+pub const HOW_TO_INSIST: &str = "to apply it anyway, run `bindproxy reload --force` or send SIGHUP";
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PodStatus {
@@ -127,4 +130,14 @@ pub struct PodCertificate {
     pub role: String,
     /// RFC 3339, UTC.
     pub not_after: String,
+}
+
+/// Says which certificate has expired and what that does, if it is one that the proxy presents to clients or members.
+pub fn expiry_warning(role: &str, not_after: &str) -> Option<String> {
+    let (certificate, effect) = match role {
+        "server" => ("the listeners' certificate (serverTLS)", "clients that verify it cannot log in"),
+        "cluster" => ("the members' certificate (cluster)", "new members stay alone, and each may try an old password"),
+        _ => return None,
+    };
+    Some(format!("{certificate} expired at {not_after}, so {effect}; renew it"))
 }

@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use bindproxy::admin::api::AdminApi;
+use bindproxy::admin::api::{AdminApi, Reload};
 use bindproxy::admin::{AdminState, LAST_ANSWERS, SharedToken, serve};
 use bindproxy::cli::ask::{Verb, run_verb};
 use bindproxy::cli::{AdminArgs, Outcome, Output};
@@ -20,7 +20,8 @@ use bindproxy::status::{Heartbeat, Status};
 use bindproxy_core::time::ProcessTick;
 use bindproxy_help_desk::api::{
     CacheReport, CheckFinding, CheckReport, CheckResult, ExplainedEntry, Explanation, FlushReport, FlushRequest,
-    ListenerReport, LockedAccounts, Offender, Offenders, Report, SprayReport, StatusReport, Unresolved, UpstreamReport,
+    ListenerReport, LockedAccounts, Offender, Offenders, ReloadReport, ReloadRequest, Report, SprayReport,
+    StatusReport, Unresolved, UpstreamReport,
 };
 use bindproxy_process::http_port::listen;
 use bindproxy_status::{Access, AccessReason, PodCertificate, PodStatus, Safety, UpstreamHealth, UpstreamReason};
@@ -32,6 +33,15 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 mod cluster;
+
+/// These tests send only reloads that must be refused.
+struct NoReload;
+
+impl Reload for NoReload {
+    fn on_request(self: Arc<Self>, request: ReloadRequest) -> Awaited<'static, ReloadReport> {
+        panic!("{request:?} was let through")
+    }
+}
 
 /// A stand-in for the negative cache, which knows one offender and one name.
 struct BindCache {
@@ -236,7 +246,14 @@ impl Server {
             Arc::new(BindCache { metrics: metrics.clone(), flushed: Mutex::default(), unreachable: Mutex::default() });
         let token = SharedToken::new(ArcSwapOption::empty());
         let api = other.unwrap_or_else(|| cache.clone());
-        let state = AdminState { status: status.clone(), metrics, api, token: token.clone(), clock };
+        let state = AdminState {
+            status: status.clone(),
+            metrics,
+            api,
+            reloader: Arc::new(NoReload),
+            token: token.clone(),
+            clock,
+        };
         let (stop, stopped) = oneshot::channel::<()>();
         let (tell, told) = mpsc::channel();
         let (standstill, over) = mpsc::channel::<()>();
@@ -502,6 +519,8 @@ fn a_bad_request_gets_an_error_that_names_the_field_and_changes_nothing() {
         (server.ask("POST", "/api/v1/flush", &plain, "{\"all\": true}"), 415, "Content-Type:"),
         (server.ask("POST", "/api/v1/flush", &[], "{\"all\": true}"), 415, "Content-Type:"),
         (server.get("/api/v1/flush"), 405, "POST"),
+        (server.ask("POST", "/api/v1/reload", &plain, "{}"), 415, "Content-Type:"),
+        (server.ask("POST", "/api/v1/reload", &[("Content-Type", "application/json")], "{\"all\": 1}"), 400, "force"),
         (server.ask("DELETE", "/api/v1/status", &[], ""), 405, "GET"),
         (server.ask("POST", "/metrics", &[], "{}"), 405, "GET"),
     ];

@@ -4,9 +4,9 @@
 
 use std::fmt::Write as _;
 
-use bindproxy_terminal::{safe, whole};
+use bindproxy_terminal::{lines, safe, whole};
 
-use crate::api::FlushReport;
+use crate::api::{FlushReport, ReloadReport};
 use crate::words::counted;
 
 mod check;
@@ -28,6 +28,15 @@ pub use report::{csv, report};
 pub use search::search;
 pub use sprays::sprays;
 pub use status::status;
+
+pub fn reload(ReloadReport { config_hash, rejection }: &ReloadReport) -> String {
+    match rejection {
+        None => format!("reloaded; configuration {} is active\n", safe(config_hash)),
+        Some(reason) => {
+            format!("not reloaded; configuration {} stays active\n{}\n", safe(config_hash), lines(reason).trim_end())
+        }
+    }
+}
 
 pub fn flush(report: &FlushReport) -> String {
     let or_none = |names: &[String]| if names.is_empty() { "none".to_owned() } else { list(names) };

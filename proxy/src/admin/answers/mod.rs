@@ -222,6 +222,7 @@ impl AdminApi for Api {
         let stats = self.shared.gate.cache().stats();
         let config = self.shared.status.config();
         let mut warnings = upstreams::warnings(&settings, self.shared.clock.now());
+        warnings.extend(super::own_certificates::expired(&settings, self.shared.clock));
         warnings.extend(super::audit_warning::audit_warning(&settings.config, &self.shared.status));
         warnings.extend(crate::config::unwritable_state_folder(&settings.config).map(|problem| problem.to_string()));
         let records = self.shared.gate.cache().record_fill();

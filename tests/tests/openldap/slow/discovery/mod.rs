@@ -6,6 +6,8 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait;
 use site::{ALICE, CLEAR, SOON, SRV, Site, endpoints, log_in_until, upstream_in};
 
+use crate::reload_command::expect_to_wait;
+
 #[test]
 fn binds_follow_the_weights_of_the_best_priority() {
     let site = Site::of(3);
@@ -151,4 +153,28 @@ fn with_affinity_all_proxies_send_a_name_to_one_endpoint() {
     }
     let spread = names.iter().map(|name| [0, 1].map(|number| site.servers[number].binds(name)));
     assert_eq!(spread.collect::<std::collections::BTreeSet<_>>(), [[0, 4], [4, 0]].into());
+}
+
+#[test]
+fn a_mistaken_name_waits_while_the_present_one_is_still_followed() {
+    let site = Site::of(2);
+    site.list(&[(0, 0, 1)]);
+    let proxy = site.by_srv(CLEAR).start();
+    assert_eq!(site.logins(&proxy, 1), [1, 0]);
+    for (mistake, told) in [
+        ("host: dc7.corp.test", "dc7.corp.test"),
+        ("discover: {addresses: dc7.corp.test}", "dc7.corp.test"),
+        ("discover: {addresses: dc0.corp.test}, port: 1", "correct port"),
+        ("discover: {srv: _ldap._tcp.corp.test}", "_ldap._tcp.corp.test"),
+    ] {
+        proxy.write(&site.without_upstreams().written_upstream(&format!("name: corp, {mistake}, {CLEAR}")));
+        expect_to_wait(&proxy, told);
+        assert_eq!(site.logins(&proxy, 1), [1, 0]);
+    }
+    site.list(&[(1, 0, 1)]);
+    log_in_until(&proxy, "a bind at the server that is listed now", || site.binds()[1] > 0);
+
+    let before = proxy.configuration_hash();
+    site.names.set_records("_ldap._tcp.corp.test", vec![site.record(0, "dc0.corp.test")]);
+    log_in_until(&proxy, "the change, once its name exists", || proxy.configuration_hash() != before);
 }

@@ -1,0 +1,77 @@
+//! A Unix socket at which the proxy's own user asks for a reload, with one JSON document in each direction.
+//!
+//! `systemctl reload` cannot rely on the admin port. Its token or its address may be the very thing that has changed,
+//! and without a token it refuses requests to an address that is not loopback.
+
+use std::fs::{self, Permissions};
+use std::io::{self, Write as _};
+use std::net::Shutdown;
+use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_help_desk::api::{ReloadReport, ReloadRequest};
+use bindproxy_process::environment;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{UnixListener, UnixStream};
+
+use crate::admin::Reload;
+
+/// The systemd unit sets it for `run` and `reload`.
+pub(crate) const VARIABLE: &str = "BINDPROXY_RELOAD_SOCKET";
+
+const MAX_REQUEST_BYTES: u64 = 1_024;
+const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(30);
+const PAUSE_AFTER_FAULT: Duration = Duration::from_secs(1);
+
+pub(crate) fn path() -> Option<PathBuf> {
+    environment::value(VARIABLE).map(PathBuf::from)
+}
+
+/// Serves the socket on the current event loop, if the variable names one. Logins do not need it, so a failure is only
+/// a warning.
+pub(super) fn open(reloader: Arc<dyn Reload>) {
+    let Some(path) = path() else { return };
+    match listen(&path) {
+        Ok(listener) => drop(tokio::spawn(serve(listener, reloader))),
+        Err(error) => {
+            tracing::warn!(%error, "{VARIABLE}: cannot listen at {}; check that its folder is writable", path.display())
+        }
+    }
+}
+
+fn listen(path: &Path) -> io::Result<UnixListener> {
+    if path.symlink_metadata().is_ok_and(|found| found.file_type().is_socket()) {
+        fs::remove_file(path)?;
+    }
+    let listener = UnixListener::bind(path)?;
+    fs::set_permissions(path, Permissions::from_mode(0o600))?;
+    Ok(listener)
+}
+
+async fn serve(listener: UnixListener, reloader: Arc<dyn Reload>) {
+    loop {
+        match listener.accept().await {
+            // The client reports an exchange that fails.
+            Ok((stream, _)) => drop(tokio::time::timeout(EXCHANGE_TIMEOUT, answer(stream, reloader.clone())).await),
+            Err(_) => tokio::time::sleep(PAUSE_AFTER_FAULT).await,
+        }
+    }
+}
+
+async fn answer(mut stream: UnixStream, reloader: Arc<dyn Reload>) -> io::Result<()> {
+    let mut request = Vec::new();
+    (&mut stream).take(MAX_REQUEST_BYTES).read_to_end(&mut request).await?;
+    let report = reloader.on_request(serde_json::from_slice(&request)?).await;
+    stream.write_all(&serde_json::to_vec(&report)?).await
+}
+
+/// The client's side.
+pub(crate) fn ask(path: &Path, request: ReloadRequest) -> io::Result<ReloadReport> {
+    let mut stream = std::os::unix::net::UnixStream::connect(path)?;
+    stream.set_read_timeout(Some(EXCHANGE_TIMEOUT))?;
+    stream.write_all(&serde_json::to_vec(&request)?)?;
+    stream.shutdown(Shutdown::Write)?;
+    Ok(serde_json::from_reader(io::BufReader::new(stream))?)
+}
