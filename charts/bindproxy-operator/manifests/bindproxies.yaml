@@ -2095,7 +2095,8 @@ spec:
                     default: true
                     description: |-
                       A pod that has never reached a directory server is not ready if another pod reaches one, so a rollout with a
-                      wrong CA stops at its first pod. A change replaces the pods.
+                      wrong CA stops at its first pod. And running pods take a change of their servers only when one of them answers.
+                      A change replaces the pods.
                     type: boolean
                   type:
                     default: RollingUpdate
@@ -2995,7 +2996,7 @@ spec:
               conditions:
                 description: |-
                   Ready, Accepted, Available, Progressing, ConfigApplied, UpstreamsHealthy, PeersConnected, RelaysHealthy,
-                  AccountStateReadable and LockoutSafe, each with status, reason and message as in
+                  AccountStateReadable, LockoutSafe and CertificatesValid, each with status, reason and message as in
                   `kubectl explain deployment.status.conditions`.
                 items:
                   properties:
@@ -3081,7 +3082,9 @@ spec:
                 format: int32
                 type: integer
               upstreamSummary:
-                description: "The number of directory servers that all pods reach, and their total: \"2/3\"."
+                description: |-
+                  The number of directory servers that all pods reach, and their total: "2/3". A pod that is held back
+                  does not count.
                 type: string
               upstreams:
                 description: The directory servers, as seen from the pods.

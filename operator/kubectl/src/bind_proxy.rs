@@ -108,6 +108,8 @@ pub fn conditions(bind_proxy: &BindProxy) -> Conditions {
             (_, "True") => "ok  ",
             // Only a warning: accounts may still be locked out, but logins work.
             ("LockoutSafe", "False") => "WARN",
+            // Clients that do not verify the certificate still log in.
+            ("CertificatesValid", "False") => "WARN",
             (_, "False") if waits_for_new_pod(condition, bind_proxy) => "WARN",
             (_, "False") => "FAIL",
             _ => "?   ",

@@ -31,7 +31,8 @@ pub struct BindProxyStatus {
     /// The hash of the configuration that the pods should run, as in the metric bindproxy_config_info.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config_hash: Option<String>,
-    /// The number of directory servers that all pods reach, and their total: "2/3".
+    /// The number of directory servers that all pods reach, and their total: "2/3". A pod that is held back
+    /// does not count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upstream_summary: Option<String>,
     /// URLs that clients connect to.
@@ -51,7 +52,7 @@ pub struct BindProxyStatus {
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub upstreams: Vec<UpstreamStatus>,
     /// Ready, Accepted, Available, Progressing, ConfigApplied, UpstreamsHealthy, PeersConnected, RelaysHealthy,
-    /// AccountStateReadable and LockoutSafe, each with status, reason and message as in
+    /// AccountStateReadable, LockoutSafe and CertificatesValid, each with status, reason and message as in
     /// `kubectl explain deployment.status.conditions`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]

@@ -21,8 +21,11 @@ pub async fn request(client: &Client, validated: &ValidatedBindProxy, ours: &Our
     let api: Api<k8s_openapi::api::core::v1::Pod> = Api::namespaced(client.clone(), &validated.identity.namespace);
     for pod in &observation.pods {
         let PodAnswer::Status(reported) = &pod.answer else { continue };
-        if validated.configuration.has_hash(&reported.config_hash) || reported.config_error.is_some() || pod.terminating
-        {
+        // A pod that has rejected a typing error runs the wanted configuration as soon as that is undone. But it would not
+        // survive a restart before it has the corrected file.
+        let has_wanted_file =
+            validated.configuration.has_hash(&reported.config_hash) && reported.config_error.is_none();
+        if has_wanted_file || pod.terminating {
             continue;
         }
         let is_annotated = ours.pods.iter().any(|known| {

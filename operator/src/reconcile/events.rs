@@ -11,8 +11,8 @@ use crate::reconcile::status::accepted;
 /// The API's limit for a note, in bytes.
 const MAX_NOTE_BYTES: usize = 1024;
 
-/// Returns an event for each condition that changed. Of the conditions of a new BindProxy, only a refused spec is
-/// reported.
+/// Returns an event for each condition that changed. Of those that are new, only a refused spec and an expired
+/// certificate are reported.
 pub fn events(previous: &BindProxyStatus, next: &BindProxyStatus) -> Vec<Event> {
     let mut events = Vec::new();
     for kind in ConditionType::ALL {
@@ -22,7 +22,7 @@ pub fn events(previous: &BindProxyStatus, next: &BindProxyStatus) -> Vec<Event> 
         let Some(now) = find(next) else { continue };
         let has_changed = match find(previous) {
             Some(before) => before.status != now.status || before.reason != now.reason,
-            None => now.status == "False" && kind == ConditionType::Accepted,
+            None => now.status == "False" && matches!(kind, ConditionType::Accepted | ConditionType::CertificatesValid),
         };
         if !has_changed || now.status == "Unknown" || !is_published(kind) {
             continue;
@@ -75,7 +75,8 @@ fn is_published(kind: ConditionType) -> bool {
         | ConditionType::PeersConnected
         | ConditionType::RelaysHealthy
         | ConditionType::AccountStateReadable
-        | ConditionType::LockoutSafe => true,
+        | ConditionType::LockoutSafe
+        | ConditionType::CertificatesValid => true,
     }
 }
 
@@ -92,7 +93,8 @@ fn is_warning(kind: ConditionType, was_true: bool, status: &str, reason: &str) -
         | ConditionType::Accepted
         | ConditionType::UpstreamsHealthy
         | ConditionType::RelaysHealthy
-        | ConditionType::AccountStateReadable => status == "False" && reason != "ScaledToZero",
+        | ConditionType::AccountStateReadable
+        | ConditionType::CertificatesValid => status == "False" && reason != "ScaledToZero",
     }
 }
 

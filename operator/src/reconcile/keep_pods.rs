@@ -8,7 +8,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec, ResourceRequirements};
 
 use super::apply::holds;
-use super::build::CONTAINER;
+use super::build::{CONTAINER, REQUIRE_DIRECTORY_VARIABLE};
 use crate::crd::{BindProxySpec, Pod};
 
 const EARLIER_USER_AND_GROUP_ID: i64 = 65_532;
@@ -42,6 +42,12 @@ pub fn keep_pods(spec: &BindProxySpec, wanted: &mut StatefulSet, existing: &Stat
         let probes = pod.containers.iter_mut().flat_map(|container| &mut container.readiness_probe);
         for request in probes.flat_map(|probe| &mut probe.http_get) {
             request.path = Some(EARLIER_READINESS_PATH.to_owned());
+        }
+    }
+    // The operators up to 0.6.0 do not set this variable, and their pods do not read it.
+    if !running.containers.iter().flat_map(|it| &it.env).flatten().any(|it| it.name == REQUIRE_DIRECTORY_VARIABLE) {
+        for variables in pod.containers.iter_mut().flat_map(|container| &mut container.env) {
+            variables.retain(|variable| variable.name != REQUIRE_DIRECTORY_VARIABLE);
         }
     }
     if let (Ok(current), Ok(candidate)) = (serde_json::to_value(&existing.template), serde_json::to_value(&earlier))
@@ -102,6 +108,23 @@ mod tests {
         ] {
             keep_pods(&serde_json::from_value(spec).unwrap(), &mut wanted, existing);
             assert_eq!(wanted, expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn the_variable_of_require_directory_replaces_pods_only_together_with_the_field() {
+        let with = |is_required: bool, variables: &[&str]| -> StatefulSet {
+            let probe = json!({"httpGet": {"port": 9390, "path": format!("/readyz?requireDirectory={is_required}")}});
+            let variables: Vec<Value> = variables.iter().map(|name| json!({"name": name})).collect();
+            let pod = json!({"containers": [{"name": CONTAINER, "readinessProbe": probe, "env": variables}]});
+            serde_json::from_value(json!({"spec": {"selector": {}, "template": {"spec": pod}}})).unwrap()
+        };
+        let new = with(false, &["OTHER", REQUIRE_DIRECTORY_VARIABLE]);
+        let released = with(false, &["OTHER"]);
+        for (existing, expected) in [(&released, &released), (&new, &new), (&with(true, &["OTHER"]), &new)] {
+            let mut wanted = new.clone();
+            keep_pods(&serde_json::from_value(json!({})).unwrap(), &mut wanted, existing);
+            assert_eq!(&wanted, expected);
         }
     }
 

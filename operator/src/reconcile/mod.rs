@@ -179,6 +179,7 @@ async fn reconcile_spec(
     }
     let kinds = context.kinds.get(&context.client).await.map_err(ReconcileError::Discover)?;
     let validation = fetch_and_validate(bind_proxy, identity, &kinds, context).await?;
+    let previous = bind_proxy.status.clone().unwrap_or_default();
     let mut stateful_set = None;
     let mut secret = SecretState::Exists;
     let mut validation = match validation {
@@ -186,7 +187,7 @@ async fn reconcile_spec(
             if validated.makes_cluster_secret {
                 secret = secret::create_if_missing(identity, &context.owned.of(identity), context).await?;
             }
-            build_and_apply(&validated, &kinds, context).await?.map(|(applied, refused)| {
+            build_and_apply(&validated, &previous, &kinds, context).await?.map(|(applied, refused)| {
                 stateful_set = Some(applied);
                 ValidatedBindProxy { refused, ..validated }
             })
@@ -207,7 +208,6 @@ async fn reconcile_spec(
             note_releases::note_releases(&context.client, validated, &ours, &observation).await;
         }
     }
-    let previous = bind_proxy.status.clone().unwrap_or_default();
     let next = status::status(&previous, identity, &bind_proxy.spec, validation.as_ref(), &observation, now);
     if next != previous {
         write_status(bind_proxy, identity, &next, context).await?;
@@ -235,6 +235,7 @@ async fn fetch_and_validate(
 /// Returns the StatefulSet and the refusals of other objects. Without the StatefulSet, the spec counts as refused.
 async fn build_and_apply(
     validated: &ValidatedBindProxy,
+    status: &BindProxyStatus,
     kinds: &Kinds,
     context: &Context,
 ) -> Result<Result<(StatefulSet, Vec<Refusal>), Refusal>, ReconcileError> {
@@ -245,6 +246,7 @@ async fn build_and_apply(
         Ok(earlier) => earlier,
         Err(refusal) => return Ok(Err(refusal)),
     };
+    revisions::keep_servers_reachable(validated, &mut objects, &ours, status);
     if let Some(existing) = &ours.stateful_set {
         keep_pods::keep_pods(&validated.spec, &mut objects.stateful_set, existing);
     }

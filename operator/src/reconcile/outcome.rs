@@ -15,6 +15,7 @@ pub enum ConditionType {
     RelaysHealthy,
     AccountStateReadable,
     LockoutSafe,
+    CertificatesValid,
 }
 
 named!(ConditionType {
@@ -27,7 +28,8 @@ named!(ConditionType {
     PeersConnected,
     RelaysHealthy,
     AccountStateReadable,
-    LockoutSafe
+    LockoutSafe,
+    CertificatesValid
 });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -57,6 +57,7 @@ fn a_wrong_ca_stops_at_the_first_pod_through_an_outage_an_eviction_and_scaling()
         for part in ["corp-2: held back", "certificate", "evict", "requireDirectory"] {
             assert!(stalled.contains(part) && status.output.contains(part), "{stalled}");
         }
+        assert!(status.output.contains("1/1 directories"), "{}", status.output);
         let held = wait_until_held_back(&proxies, 2);
         assert_eq!(held.http("/readyz").map(|(status, _)| status), Some(200));
 

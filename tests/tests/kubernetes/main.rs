@@ -5,6 +5,7 @@
 mod account_state;
 mod alerts;
 mod all_upstreams_down;
+mod bad_change;
 mod bad_configuration;
 mod bad_image;
 mod bad_rollout;

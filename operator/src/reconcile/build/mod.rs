@@ -33,7 +33,7 @@ use crate::rights::Right;
 
 pub use cluster_secret::{ClusterMaterial, cluster_secret};
 pub use objects::Objects;
-pub use pod_template::{CONTAINER, OWN_PORT_NAMES, RESTART_HASH};
+pub use pod_template::{CONTAINER, OWN_PORT_NAMES, REQUIRE_DIRECTORY_VARIABLE, RESTART_HASH};
 
 /// The alerts for the proxies. The chart uses the same file for all BindProxies.
 const ALERTS: &str = include_str!("../../../../charts/bindproxy-operator/files/proxy-alerts.yaml");

@@ -138,6 +138,9 @@ fn container(proxy: &ValidatedBindProxy, resources: Option<ResourceRequirements>
     }
 }
 
+/// Images up to 0.6.0 ignore this variable, whereas they would refuse an option or a field.
+pub const REQUIRE_DIRECTORY_VARIABLE: &str = "BINDPROXY_REQUIRE_DIRECTORY";
+
 fn environment(proxy: &ValidatedBindProxy) -> Vec<EnvVar> {
     let format = match proxy.spec.logging.format {
         LogFormat::Json => "json",
@@ -146,7 +149,7 @@ fn environment(proxy: &ValidatedBindProxy) -> Vec<EnvVar> {
     let plain =
         |name: &str, value: &str| EnvVar { name: name.to_owned(), value: Some(value.to_owned()), value_from: None };
     let own_name = ObjectFieldSelector { api_version: Some("v1".to_owned()), field_path: "metadata.name".to_owned() };
-    vec![
+    let mut variables = vec![
         plain("BINDPROXY_LOG_FORMAT", format),
         plain("BINDPROXY_TERMINATION_LOG", TERMINATION_LOG),
         EnvVar {
@@ -154,7 +157,11 @@ fn environment(proxy: &ValidatedBindProxy) -> Vec<EnvVar> {
             value: None,
             value_from: Some(EnvVarSource { field_ref: Some(own_name), ..EnvVarSource::default() }),
         },
-    ]
+    ];
+    if !proxy.spec.rollout.require_directory {
+        variables.push(plain(REQUIRE_DIRECTORY_VARIABLE, "false"));
+    }
+    variables
 }
 
 fn ports(proxy: &ValidatedBindProxy) -> Vec<ContainerPort> {

@@ -27,8 +27,9 @@ use self::carry_over::{Carried, carry_over};
 use self::releases::Release;
 use self::shape::Shape;
 use super::build::Objects;
-use super::outcome::{Refusal, RefusalReason};
+use super::outcome::{ConditionType, Refusal, RefusalReason};
 use super::validated::{CONFIG_FILE, CONFIG_VOLUME, ValidatedBindProxy};
+use crate::crd::BindProxyStatus;
 use crate::identity::Identity;
 use crate::owned::Ours;
 
@@ -92,6 +93,24 @@ pub fn make_room(
         }
     }
     Ok(earlier)
+}
+
+/// Leaves the way to the present servers open until all pods run the wanted configuration. They reject a wrong `port`,
+/// and a policy that followed it at once would cut them off from the right one.
+pub fn keep_servers_reachable(
+    proxy: &ValidatedBindProxy,
+    objects: &mut Objects,
+    ours: &Ours,
+    status: &BindProxyStatus,
+) {
+    let is_about_wanted = status.config_hash.as_deref().is_some_and(|hash| proxy.configuration.has_hash(hash));
+    let is_applied =
+        status.conditions.iter().any(|it| it.type_ == ConditionType::ConfigApplied.as_str() && it.status == "True");
+    if let Some(policy) = &mut objects.network_policy
+        && !(is_about_wanted && is_applied)
+    {
+        network::keep_egress(policy, ours);
+    }
 }
 
 /// Returns the name of the ConfigMap for pods of this shape.

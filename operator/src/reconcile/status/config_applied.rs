@@ -4,6 +4,9 @@
 //! answer changes nothing, because it starts with the same file. A pod with another hash, a rollout or a scaling makes
 //! it false.
 
+use bindproxy_client::in_terms_of_spec;
+use bindproxy_status::HOW_TO_INSIST;
+
 use super::judgement::{Judgement, Status};
 use super::progressing;
 use super::situation::{Situation, quoted};
@@ -61,7 +64,20 @@ fn refusals(situation: &Situation<'_>) -> Vec<String> {
     }
     let is_rolling = situation.is_rolling();
     let relevant = situation.live().filter(|pod| !(is_rolling && situation.has_old_revision(pod)));
-    relevant.filter_map(|pod| Some(format!("{}: {}", pod.name, quoted(refusal(pod)?)))).collect()
+    relevant.filter_map(|pod| Some(format!("{}: {}", pod.name, for_bind_proxy(refusal(pod)?)))).collect()
+}
+
+/// Quotes a refusal. If the change waits for its servers, the message names the fields of the spec.
+fn for_bind_proxy(refusal: &str) -> String {
+    match refusal.strip_suffix(HOW_TO_INSIST) {
+        Some(faults) => {
+            format!(
+                "{}to apply it anyway, set spec.rollout.requireDirectory to false",
+                quoted(&in_terms_of_spec(faults))
+            )
+        }
+        None => quoted(refusal),
+    }
 }
 
 /// Returns the reason why a pod rejects the configuration. Its current answer wins over its last exit.

@@ -6,6 +6,7 @@
 pub mod accepted;
 pub mod account_state_readable;
 pub mod available;
+pub mod certificates_valid;
 pub mod config_applied;
 mod judgement;
 pub mod lockout_safe;
@@ -78,6 +79,9 @@ pub fn status(
                 account_state_readable.clone().map(account_state_readable::Reason::as_str)
             }
             ConditionType::LockoutSafe => lockout_safe.clone().map(lockout_safe::Reason::as_str),
+            ConditionType::CertificatesValid => {
+                certificates_valid::judge(&situation).map(certificates_valid::Reason::as_str)
+            }
         };
         to_condition(&situation, identity, condition, &judgement)
     });
@@ -92,7 +96,7 @@ pub fn status(
         current_replicas: set.and_then(|set| set.current_replicas).unwrap_or(0),
         selector: Some(identity.selector_text()),
         config_hash: config_hash(&situation),
-        upstream_summary: upstreams::summary(&upstreams),
+        upstream_summary: upstreams::summary(&situation, &upstreams),
         endpoints: endpoints(&situation, identity),
         certificate_not_after: certificate_not_after(&situation),
         peers,
@@ -118,6 +122,9 @@ pub fn reasons(condition: ConditionType) -> Vec<&'static str> {
             account_state_readable::Reason::ALL.map(account_state_readable::Reason::as_str).to_vec()
         }
         ConditionType::LockoutSafe => lockout_safe::Reason::ALL.map(lockout_safe::Reason::as_str).to_vec(),
+        ConditionType::CertificatesValid => {
+            certificates_valid::Reason::ALL.map(certificates_valid::Reason::as_str).to_vec()
+        }
     }
 }
 

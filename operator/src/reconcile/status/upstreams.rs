@@ -24,7 +24,7 @@ pub(super) fn entries(situation: &Situation<'_>) -> Vec<UpstreamStatus> {
 /// Returns the servers in the spec. If that is not applied, the servers that pods still use are added.
 fn names<'a>(situation: &Situation<'a>) -> Vec<&'a str> {
     let mut names: Vec<&str> = situation.spec.upstreams.iter().map(|upstream| upstream.name.as_str()).collect();
-    if situation.is_frozen() {
+    if situation.is_frozen() || situation.answers().any(|(_, status)| status.config_error.is_some()) {
         let mut known: BTreeSet<&str> = names.iter().copied().collect();
         let reported = situation.answers().flat_map(|(_, status)| &status.upstreams);
         names.extend(reported.map(|upstream| upstream.name.as_str()).filter(|name| known.insert(name)));
@@ -126,8 +126,19 @@ fn common_reason(failing: &[UpstreamReason], before: Option<UpstreamReason>) -> 
     LEAST_TO_MOST_ACTIONABLE.into_iter().max_by_key(frequency).unwrap_or(UpstreamReason::Unavailable)
 }
 
-/// Returns for example "2/3": all pods reach two of three servers.
-pub(super) fn summary(entries: &[UpstreamStatus]) -> Option<String> {
-    let healthy = entries.iter().filter(|entry| entry.reason == UpstreamReason::Healthy).count();
+/// Returns true if only pods that are held back fail to reach a server. They get no clients, so all logins work.
+fn fails_only_where_held_back(situation: &Situation<'_>, entry: &UpstreamStatus) -> bool {
+    let held_back = situation.answers().filter(|(pod, status)| status.held_back && !pod.ready);
+    let reports = held_back.flat_map(|(_, status)| &status.upstreams);
+    let failing = reports.filter(|report| report.name == entry.name && cause(report).is_some()).count();
+    entry.healthy_pods > 0 && entry.healthy_pods + number(failing) == entry.total_pods
+}
+
+/// Returns for example "2/3": all pods that get clients reach two of three servers.
+pub(super) fn summary(situation: &Situation<'_>, entries: &[UpstreamStatus]) -> Option<String> {
+    let healthy = entries
+        .iter()
+        .filter(|entry| entry.reason == UpstreamReason::Healthy || fails_only_where_held_back(situation, entry))
+        .count();
     (!entries.is_empty()).then(|| format!("{healthy}/{}", entries.len()))
 }
