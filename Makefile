@@ -17,7 +17,7 @@ SUITE = cargo test --locked --workspace --test
 
 ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 
-.PHONY: help demo check check-sources check-build advisories test test-slow test-charts release-check simulation exhaustive mutants differential stories sick ordinary outage sick-table large-site directories guides generate e2e e2e-full cluster-up cluster-down images \
+.PHONY: help demo check check-sources check-build advisories test test-slow test-charts test-package release-check simulation exhaustive mutants differential stories sick ordinary outage sick-table large-site directories guides generate e2e e2e-full cluster-up cluster-down images \
   dockerfile bench fuzz dist packages publish rehearse verify-release clean
 
 help: ## this list
@@ -75,7 +75,12 @@ test-charts: ## the tests of the Helm charts that need no cluster (Go 1.21, or m
 	@tests/cluster/build.sh helm helm3
 	@BINDPROXY_E2E_LACKS="cluster injection" $(SUITE) charts --features kubernetes -- $(ARGS)
 
-CHECKS ?= e2e-full simulation exhaustive directories guides
+test-package: ## the Debian package under a real systemd, with the update from the previous release and back (BINARIES; needs root)
+	@.ci/need cargo cc cargo-deb
+	@.ci/packages tests/package/packages.txt
+	@tests/package/run.sh
+
+CHECKS ?= e2e-full simulation exhaustive directories guides test-package
 release-check: ## all that is too long for CI, also after a failure, and a table: hours (CHECKS="simulation guides" for some; needs root)
 	@$(TELL_TIMES); \
 	status=0; \

@@ -150,7 +150,7 @@ COMMAND
 # Removes what differs between two runs: hashes, fingerprints, times, a member's number of entries, and the width of columns.
 comparable() {
   sed -E -e 's/\b[0-9a-f]{16}\b/HASH/; s/([0-9A-F]{2}:){31}[0-9A-F]{2}/FINGERPRINT/; s/[0-9]{14}\.[0-9]+Z/TIME/' \
-    -e 's/since [0-9-]{10}T[0-9:]{8}Z/since TIME/; s/joined +[0-9]+/joined ENTRIES/; s/ +/ /g; s/ $//; /^$/d' <<<"$1"
+    -e 's/(since|until) [0-9-]{10}T[0-9:]{8}Z/\1 TIME/; s/joined +[0-9]+/joined ENTRIES/; s/ +/ /g; s/ $//; /^$/d' <<<"$1"
 }
 
 # compare SHOWN PRINTED

@@ -1,0 +1,192 @@
+#!/usr/bin/env bash
+# Installs, updates, misconfigures and purges the package, as an administrator would. run.sh starts it in its container.
+set -Eeuo pipefail
+[ "$(systemd-detect-virt)" = systemd-nspawn ] || exit 2
+trap 'echo "FAILED in line $LINENO: $BASH_COMMAND"; journalctl -u bindproxy -n 30 --no-pager' ERR
+
+CONFIG=/etc/bindproxy/bindproxy.yaml
+ALICE=cn=alice,dc=example,dc=org
+INVALID_CREDENTIALS=49
+
+# configure [SED-SCRIPT]: writes the usual configuration, with these changes.
+configure() {
+  sed "${1:-}" >"$CONFIG.new" <<'YAML'
+listeners: [{name: ldap, address: "127.0.0.1:389", whenDown: Refuse}]
+upstreams: [{name: ldap1, host: 127.0.0.1, port: 10389}]
+cache: {ttlSeconds: 900, keyFile: hash.key, stateFile: /var/lib/bindproxy/failures}
+admin: {address: "127.0.0.1:9390", tokenFile: admin.token}
+YAML
+  mv "$CONFIG.new" "$CONFIG"
+}
+
+log_in() {
+  ldapwhoami -x -H ldap://127.0.0.1 -D "$ALICE" -w "$1" >/dev/null 2>&1
+}
+
+# slapd's log is the judge: it has seen the old password once, however often this runs.
+expect_one_failure() {
+  local status=0
+  log_in stale || status=$?
+  [ "$status" -eq "$INVALID_CREDENTIALS" ]
+  log_in right
+  [ "$(grep -c "tag=97 err=$INVALID_CREDENTIALS" /tmp/slapd.log)" -eq 1 ]
+}
+
+# expect_refusal VERB CAUSE: systemctl fails, and the journal has the cause as an error.
+expect_refusal() {
+  if systemctl "$1" bindproxy 2>/dev/null; then return 1; fi
+  expect_in_journal err "$2"
+}
+
+# expect_in_journal PRIORITY TEXT
+expect_in_journal() {
+  journalctl --sync
+  journalctl -u bindproxy -p "$1..$1" -o cat | grep -F "$2" | tail -n 1
+}
+
+expect_file_to_be_active() {
+  local hash
+  hash=$(bindproxy check | sed -n 's/.*hash: //p')
+  bindproxy status | grep "^configuration *$hash\$"
+}
+
+# The previous release does not say when it is ready.
+wait_until_ready() {
+  timeout 30 sh -c 'until bindproxy status 2>&1 | grep -q "^state *ready"; do sleep 0.1; done'
+}
+
+# install_package FILE: the running proxy must then be the installed program.
+install_package() {
+  dpkg --install "$1" >/dev/null
+  wait_until_ready
+  cmp /usr/bin/bindproxy "/proc/$(systemctl show --property MainPID --value bindproxy)/exe"
+}
+
+set_up() {
+  systemctl stop slapd
+  printf '%s\n' 'include /etc/ldap/schema/core.schema' 'database ldif' 'directory /tmp' 'suffix dc=example,dc=org' \
+    "rootdn $ALICE" 'rootpw right' >/tmp/slapd.conf
+  slapd -f /tmp/slapd.conf -h ldap://127.0.0.1:10389 -d stats 2>/tmp/slapd.log &
+  dpkg --install previous.deb >/dev/null
+  CLUSTER=corp ./certificates.sh /etc/bindproxy >/dev/null
+  openssl rand -hex 32 >/etc/bindproxy/admin.token
+  chgrp bindproxy /etc/bindproxy/*.key
+  chmod 0640 /etc/bindproxy/*.key
+  configure
+  systemctl start bindproxy
+  wait_until_ready
+  log_in right
+}
+
+the_update_and_the_way_back_keep_the_state() {
+  expect_one_failure
+  for package in present.deb previous.deb present.deb; do
+    install_package "$package"
+    expect_one_failure
+  done
+}
+
+a_login_works_right_after_a_restart() {
+  for _ in {1..5}; do
+    systemctl restart bindproxy
+    log_in right
+  done
+}
+
+a_bad_restart_fails_with_its_cause() {
+  configure s/ttlSeconds/ttlSecnods/
+  expect_refusal restart ttlSecnods
+  configure s/:389/:10389/
+  expect_refusal restart 'cannot listen on 127.0.0.1:10389'
+}
+
+a_refused_reload_fails_with_its_cause_and_logins_go_on() {
+  configure s/stateFile/stateFiel/
+  expect_refusal reload stateFiel
+  configure s/:389/:3389/
+  expect_refusal reload 'listeners changed: that needs a restart'
+  configure s/:9390/:9391/
+  expect_refusal reload 'admin.address changed: that needs a restart'
+  configure s/10389/10398/
+  expect_refusal reload 'cannot connect to 127.0.0.1:10398'
+  log_in right
+}
+
+a_reload_needs_neither_the_token_nor_the_admin_port() {
+  openssl rand -hex 32 >/etc/bindproxy/admin.token
+  configure s/900/901/
+  systemctl reload bindproxy
+  expect_file_to_be_active
+  configure s/:9390/:0/
+  systemctl restart bindproxy
+  systemctl reload bindproxy
+}
+
+another_user_cannot_reload() {
+  local output
+  if output=$(BINDPROXY_RELOAD_SOCKET=/run/bindproxy/reload.sock runuser -u nobody -- bindproxy reload 2>&1); then return 1; fi
+  [[ $output == *'Permission denied'* ]]
+}
+
+it_starts_during_an_outage() {
+  configure s/10389/10398/
+  systemctl restart bindproxy
+}
+
+a_member_that_finds_no_other_starts_with_a_warning() {
+  echo 'cluster: {name: corp, address: "127.0.0.1:7946", discovery: {static: ["127.0.0.1:7947"]},
+    certificateFile: member.crt, keyFile: member.key, caFile: ca.crt}' >>"$CONFIG"
+  systemctl restart bindproxy
+  log_in right
+  expect_in_journal warning 'joining the cluster took too long'
+  expect_in_journal info 'the listeners are open'
+}
+
+it_starts_a_worker_for_each_of_384_cores() {
+  systemctl set-environment BINDPROXY_WORKERS=384
+  systemctl restart bindproxy
+  log_in right
+  [ "$(systemctl show --property TasksCurrent --value bindproxy)" -gt 384 ]
+  systemctl unset-environment BINDPROXY_WORKERS
+}
+
+the_unit_runs_the_previous_program() {
+  dpkg-deb --extract previous.deb previous
+  install previous/usr/bin/bindproxy /usr/bin/bindproxy
+  systemctl restart bindproxy
+  wait_until_ready
+  systemctl reload bindproxy
+  log_in right
+  install_package present.deb
+}
+
+a_purge_deletes_the_state_file_and_leaves_the_key() {
+  dpkg --remove bindproxy >/dev/null
+  [ -s /var/lib/bindproxy/failures ]
+  dpkg --purge bindproxy >/dev/null
+  [ ! -e /var/lib/bindproxy ]
+  [ -s /etc/bindproxy/hash.key ]
+}
+
+tests=(
+  the_update_and_the_way_back_keep_the_state
+  a_login_works_right_after_a_restart
+  a_bad_restart_fails_with_its_cause
+  a_refused_reload_fails_with_its_cause_and_logins_go_on
+  a_reload_needs_neither_the_token_nor_the_admin_port
+  another_user_cannot_reload
+  it_starts_during_an_outage
+  a_member_that_finds_no_other_starts_with_a_warning
+  it_starts_a_worker_for_each_of_384_cores
+  the_unit_runs_the_previous_program
+  a_purge_deletes_the_state_file_and_leaves_the_key
+)
+set_up
+for test in "${tests[@]}"; do
+  configure
+  systemctl restart bindproxy
+  wait_until_ready
+  "$test"
+  echo "ok  ${test//_/ }"
+done
+echo "${#tests[@]} passed, 0 failed"
