@@ -20,8 +20,8 @@ const WAIT_FOR_NEW_TOKEN: Duration = Duration::from_secs(4);
 pub fn run(ReloadArgs { force, admin }: &ReloadArgs, out: &mut impl Write) -> anyhow::Result<Outcome> {
     let form = ask::form(admin.output, false)?;
     let answer = match reload_socket::path() {
-        Some(socket) => by_socket(&socket, *force, form)?,
-        None => match ask::find_proxy(Some("reload"), admin)? {
+        Some(socket) if admin.admin.is_none() => by_socket(&socket, *force, form)?,
+        Some(_) | None => match ask::find_proxy(Some("reload"), admin)? {
             Some(proxy) => by_admin_port(&proxy, *force, form)?,
             None => return Ok(Outcome::BadConfiguration),
         },

@@ -72,7 +72,7 @@ fn for_bind_proxy(refusal: &str) -> String {
     match refusal.strip_suffix(HOW_TO_INSIST) {
         Some(faults) => {
             format!(
-                "{}to apply it anyway, set spec.rollout.requireDirectory to false",
+                "{} to apply it anyway, set spec.rollout.requireDirectory to false",
                 quoted(&in_terms_of_spec(faults))
             )
         }

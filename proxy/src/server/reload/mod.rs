@@ -6,6 +6,8 @@
 //!
 //! A change of the directory servers is also rejected until one of them answers (`new_servers`).
 
+mod apply;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,7 +15,7 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bindproxy_core::store::HashKey;
-use bindproxy_help_desk::api::{ModeReport, ReloadReport, ReloadRequest};
+use bindproxy_help_desk::api::{ReloadReport, ReloadRequest};
 use bindproxy_process::logging::LogHandle;
 use bindproxy_status::HOW_TO_INSIST;
 use thiserror::Error;
@@ -22,14 +24,12 @@ use tokio::sync::Semaphore;
 use super::new_servers::{self, Answer, Servers};
 use crate::admin::api::Reload;
 use crate::cluster::peers::Awaited;
-use crate::cluster::start::key_ids;
 use crate::config::{self, AdminToken, Config, Fingerprint, Loaded, Overrides, Problems, RestartOnly};
 use crate::readiness::Reach;
 use crate::relay::{RelayError, Relays};
-use crate::upstream::check::refresh::Change;
 use crate::upstream::discover::endpoints::TargetError;
-use crate::worker::settings::{self, Settings};
-use crate::worker::{Order, Shared};
+use crate::worker::Shared;
+use crate::worker::settings::Settings;
 
 /// Interval between checks of the configuration files. The kubelet takes up to a minute to swap them; after a manual
 /// edit, SIGHUP reloads at once.
@@ -307,9 +307,7 @@ impl Reloader {
         if answer.is_err() {
             renewed.material.keep_upstream_tls(&active.material);
         }
-        // The change names another reader account, so the file has that one's password. The present account would
-        // count it as a failure.
-        if rejected.is_some_and(|rejected| reader_name(rejected) != reader_name(&active)) {
+        if rejected.is_some_and(|rejected| is_password_for_other_reader(&renewed, rejected)) {
             renewed.material.directory_login.clone_from(&active.material.directory_login);
         }
         if changed.is_some() {
@@ -347,88 +345,6 @@ impl Reloader {
             }
         }
     }
-
-    async fn apply(&self, loaded: &Loaded) -> Result<(), ReloadError> {
-        let present = self.settings.load_full();
-        let relays = self.relays.prepare(loaded, &self.shared.metrics)?;
-        let next = Settings::build(loaded, &self.shared.metrics, Some(&present))?;
-        // Keep using the present servers until DNS has listed those of a new upstream.
-        let next = next.discovered(&self.shared.dialer).await;
-        super::coordinate_reader(&next, &self.shared);
-        let policy = settings::policy(loaded, &self.random_key);
-        self.shared.configure_searches(&loaded.config, &policy.keys);
-        if present.config.upstreams != loaded.config.upstreams {
-            // The new upstreams may be another directory, for which the cached answers are wrong.
-            self.shared.searches.flush_all();
-        }
-        self.shared.gate.set_policy(policy);
-        self.shared.gate.cache().shards().set_max_entries(loaded.config.cache.max_entries);
-        if let (Some(cluster), Some(config), Some(tls)) =
-            (self.shared.gate.cluster(), &loaded.config.cluster, &loaded.material.cluster)
-        {
-            cluster.rotate(tls.clone(), key_ids(self.shared.gate.cache()), config.coordination);
-        }
-        self.shared.gate.sprays().configure(&loaded.config);
-        self.relays.adopt(relays, &self.shared.metrics);
-        self.activate(&next);
-        let kept: Vec<String> = loaded.config.upstreams.iter().map(|upstream| upstream.name.clone()).collect();
-        self.shared.metrics.retain_upstreams(&kept);
-        if let Some(log) = &self.log {
-            log.set_level(loaded.config.logging.level);
-        }
-        Ok(())
-    }
-
-    /// Gives an upstream the servers that DNS lists now.
-    pub(super) async fn change_endpoints(&self, change: &Change) {
-        let _permit = self.change_lock.acquire().await;
-        let present = self.settings.load_full();
-        if let Some(targets) = change.applied_to(&present.targets) {
-            let next = present.with_targets(targets);
-            self.activate(&next);
-            self.shared.metrics.connections_limit(next.max_clients);
-        }
-    }
-
-    fn activate(&self, next: &Arc<Settings>) {
-        self.settings.store(next.clone());
-        self.shared.order_all(&Order::UseSettings(next.clone()));
-        let is_kept = |server: &str| next.targets.iter().any(|target| *target.name == *server);
-        self.shared.gate.cache().retain_servers(is_kept);
-        if let Some(reader) = &next.targets.reader {
-            reader.retain_servers(is_kept);
-        }
-    }
-
-    /// Publishes the active configuration in the status, the metrics and the log.
-    fn announce(&self, loaded: &Loaded) {
-        let hash = loaded.hash.to_string();
-        let loaded_at = unix_now();
-        self.shared.status.set_mode(ModeReport::of(&loaded.config));
-        self.shared.gate.set_shadow_mode(self.settings.load().targets.in_shadow);
-        self.shared.status.set_config(&hash, loaded_at);
-        self.shared.metrics.set_config(&hash, loaded_at);
-        self.shared.metrics.cache().capacity.set(i64::from(loaded.config.cache.max_entries));
-        self.shared.metrics.connections_limit(self.settings.load().max_clients);
-        self.announce_material(loaded);
-    }
-
-    fn announce_material(&self, loaded: &Loaded) {
-        self.admin_token.store(loaded.material.admin_token.clone().map(Arc::new));
-        let mut roles = Vec::new();
-        for certificate in &loaded.material.certificates {
-            self.shared.metrics.certificate_not_after(&certificate.role, certificate.not_after_unix);
-            roles.push(certificate.role.clone());
-        }
-        let mut seen = self.seen.lock();
-        for gone in seen.certificate_roles.iter().filter(|role| !roles.contains(role)) {
-            self.shared.metrics.certificate_gone(gone);
-        }
-        seen.certificate_roles = roles;
-        for warning in &loaded.warnings {
-            tracing::warn!("{warning}");
-        }
-    }
 }
 
 impl Reload for Reloader {
@@ -450,8 +366,11 @@ impl Reload for Reloader {
     }
 }
 
-fn reader_name(loaded: &Loaded) -> Option<&str> {
-    Some(&loaded.material.directory_login.as_ref()?.name)
+/// Returns true if the rejected change gives the reader's password file to another account. The present account would count
+/// that one's password as a failure.
+fn is_password_for_other_reader(present: &Loaded, rejected: &Loaded) -> bool {
+    let (Some(present), Some(rejected)) = (&present.config.directory, &rejected.config.directory) else { return false };
+    present.password_file == rejected.password_file && present.bind_dn != rejected.bind_dn
 }
 
 /// Returns the wall-clock time in Unix seconds, for display only.

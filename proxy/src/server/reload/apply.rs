@@ -1,0 +1,97 @@
+//! Gives an accepted configuration to the workers, the caches and the cluster, and publishes it.
+
+use std::sync::Arc;
+
+use bindproxy_help_desk::api::ModeReport;
+
+use super::{ReloadError, Reloader, unix_now};
+use crate::cluster::start::key_ids;
+use crate::config::Loaded;
+use crate::server::coordinate_reader;
+use crate::upstream::check::refresh::Change;
+use crate::worker::Order;
+use crate::worker::settings::{self, Settings};
+
+impl Reloader {
+    pub(super) async fn apply(&self, loaded: &Loaded) -> Result<(), ReloadError> {
+        let present = self.settings.load_full();
+        let relays = self.relays.prepare(loaded, &self.shared.metrics)?;
+        let next = Settings::build(loaded, &self.shared.metrics, Some(&present))?;
+        // Keep using the present servers until DNS has listed those of a new upstream.
+        let next = next.discovered(&self.shared.dialer).await;
+        coordinate_reader(&next, &self.shared);
+        let policy = settings::policy(loaded, &self.random_key);
+        self.shared.configure_searches(&loaded.config, &policy.keys);
+        if present.config.upstreams != loaded.config.upstreams {
+            // The new upstreams may be another directory, for which the cached answers are wrong.
+            self.shared.searches.flush_all();
+        }
+        self.shared.gate.set_policy(policy);
+        self.shared.gate.cache().shards().set_max_entries(loaded.config.cache.max_entries);
+        if let (Some(cluster), Some(config), Some(tls)) =
+            (self.shared.gate.cluster(), &loaded.config.cluster, &loaded.material.cluster)
+        {
+            cluster.rotate(tls.clone(), key_ids(self.shared.gate.cache()), config.coordination);
+        }
+        self.shared.gate.sprays().configure(&loaded.config);
+        self.relays.adopt(relays, &self.shared.metrics);
+        self.activate(&next);
+        let kept: Vec<String> = loaded.config.upstreams.iter().map(|upstream| upstream.name.clone()).collect();
+        self.shared.metrics.retain_upstreams(&kept);
+        if let Some(log) = &self.log {
+            log.set_level(loaded.config.logging.level);
+        }
+        Ok(())
+    }
+
+    /// Gives an upstream the servers that DNS lists now.
+    pub(in crate::server) async fn change_endpoints(&self, change: &Change) {
+        let _permit = self.change_lock.acquire().await;
+        let present = self.settings.load_full();
+        if let Some(targets) = change.applied_to(&present.targets) {
+            let next = present.with_targets(targets);
+            self.activate(&next);
+            self.shared.metrics.connections_limit(next.max_clients);
+        }
+    }
+
+    fn activate(&self, next: &Arc<Settings>) {
+        self.settings.store(next.clone());
+        self.shared.order_all(&Order::UseSettings(next.clone()));
+        let is_kept = |server: &str| next.targets.iter().any(|target| *target.name == *server);
+        self.shared.gate.cache().retain_servers(is_kept);
+        if let Some(reader) = &next.targets.reader {
+            reader.retain_servers(is_kept);
+        }
+    }
+
+    /// Publishes the active configuration in the status, the metrics and the log.
+    pub(super) fn announce(&self, loaded: &Loaded) {
+        let hash = loaded.hash.to_string();
+        let loaded_at = unix_now();
+        self.shared.status.set_mode(ModeReport::of(&loaded.config));
+        self.shared.gate.set_shadow_mode(self.settings.load().targets.in_shadow);
+        self.shared.status.set_config(&hash, loaded_at);
+        self.shared.metrics.set_config(&hash, loaded_at);
+        self.shared.metrics.cache().capacity.set(i64::from(loaded.config.cache.max_entries));
+        self.shared.metrics.connections_limit(self.settings.load().max_clients);
+        self.announce_material(loaded);
+    }
+
+    pub(super) fn announce_material(&self, loaded: &Loaded) {
+        self.admin_token.store(loaded.material.admin_token.clone().map(Arc::new));
+        let mut roles = Vec::new();
+        for certificate in &loaded.material.certificates {
+            self.shared.metrics.certificate_not_after(&certificate.role, certificate.not_after_unix);
+            roles.push(certificate.role.clone());
+        }
+        let mut seen = self.seen.lock();
+        for gone in seen.certificate_roles.iter().filter(|role| !roles.contains(role)) {
+            self.shared.metrics.certificate_gone(gone);
+        }
+        seen.certificate_roles = roles;
+        for warning in &loaded.warnings {
+            tracing::warn!("{warning}");
+        }
+    }
+}
