@@ -146,7 +146,10 @@ it_starts_a_worker_for_each_of_384_cores() {
   systemctl set-environment BINDPROXY_WORKERS=384
   systemctl restart bindproxy
   log_in right
-  [ "$(systemctl show --property TasksCurrent --value bindproxy)" -gt 384 ]
+  # With cgroups of version 1, the container's systemd cannot enforce the limit.
+  local threads=("/proc/$(systemctl show --property MainPID --value bindproxy)"/task/*)
+  [ "${#threads[@]}" -gt 384 ]
+  [ "${#threads[@]}" -lt "$(systemctl show --property TasksMax --value bindproxy)" ]
   systemctl unset-environment BINDPROXY_WORKERS
 }
 
