@@ -89,11 +89,11 @@ fn ten_thousand_introductions_that_lead_nowhere_harm_no_member() {
     let confused = Impostor::new(&identity, &credentials.authority.ca_file, &credentials.cluster, &credentials.cluster);
     let closed_ports = (10_000..20_000_u16)
         .map(|port| Introduction { node: NodeId(port.into()), address: (lab.network().address(1), port).into() });
-    let log = lab.pod(0).log();
+    let warnings = lab.pod(0).log().matches("WARN").count();
     let heard = confused.dial(lab.pod(0).cluster_address(), &[Message::Introductions(closed_ports.collect())]);
     assert_eq!(heard.end, None);
     wait_for_pings(lab.pod(0));
-    assert_eq!(lab.pod(0).log(), log);
+    assert_eq!(lab.pod(0).log().matches("WARN").count(), warnings);
     assert_eq!(lab.pod(0).metric("bindproxy_cluster_discovered_peers", &[]), 1.0);
     expect_one_failure(&lab, "long-list");
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::{alone_with_namespace, cluster, figures, injection};
 use bindproxy_tests::slapd::Slapd;
 
@@ -75,7 +76,7 @@ fn refused(urls: &[String], login: &str, password: &str) -> usize {
 
 /// Sets the application up, and takes the steps. Alice logs in all the time, and Hanna's phone tries each pod after each.
 fn replace_pods(wiki: &mut Wiki<'_>, steps: &[&str]) {
-    let service = wiki.run_apache();
+    let service = [wiki.run_apache()];
     wiki.run("kubectl apply -f wiki.yaml");
     let test = wiki.namespace.test();
     figures::record_seconds(&format!("{test}: the first pods meet"), wiki.wait_until_whole(FIRST_MEETING_WITHIN));
@@ -84,7 +85,9 @@ fn replace_pods(wiki: &mut Wiki<'_>, steps: &[&str]) {
     let hanna = Slapd::dn("hanna");
     let mut tries = refused(&wiki.urls(), "hanna", "stale");
     let mut slowest = Duration::ZERO;
-    let logins = logins_during(&[service], || {
+    // kube-proxy takes a moment to add the first pods.
+    wiki.namespace.until("the Service", PATIENCE, || (log_in(&service, "alice", PASSWORD) != ["000"]).then_some(()));
+    let logins = logins_during(&service, || {
         for step in steps {
             wiki.shell(step);
             slowest = slowest.max(wiki.wait_until_whole(INTRODUCED_WITHIN));

@@ -117,6 +117,9 @@ impl<'a> Wiki<'a> {
 
     pub(super) fn wait_for_rollout(&self) {
         self.namespace.must(&["rollout", "status", "deployment/wiki", "--timeout=5m"]);
+        // After scaling down, that does not wait until the surplus pods are chosen.
+        let wanted = self.namespace.must(&["get", "deployment/wiki", "-o", "jsonpath={.spec.replicas}"]);
+        self.namespace.until("the wanted pods", PATIENCE, || (self.pods().len().to_string() == wanted).then_some(()));
     }
 
     /// Returns the time from the end of the rollout until each pod has all others as peers.
