@@ -153,6 +153,9 @@ mod slow {
         let password = files.write("directory.password", READER_PASSWORD);
         let reader = format!("bindDN: '{reader}', passwordFile: {}", password.display());
         let plan = Plan::new(5, forwarder.address()).section("directory", &reader).section(POLICY.0, POLICY.1);
+        // The exact count needs an owning member that is waited for. `Lease` goes on without it after 100 ms, and on a
+        // busy machine a member that has just started is that late now and then.
+        let plan = plan.coordination("Strict");
         let mut lab = Lab::start(&plan.section("softLockout", "reserve: 2").section("upstreamPolicy", PATIENT));
         let counted = |dn: &str, at_most: usize, when: &str| {
             // 389 DS counts a failure after it has answered.
@@ -169,6 +172,10 @@ mod slow {
         watch.report("120 guesses");
         counted(together, 1, "together");
 
+        for pod in 0..5 {
+            lab.pod_mut(pod).set_coordination("Lease");
+            lab.pod(pod).reload();
+        }
         lab.part(&[0, 1], &[2, 3, 4]);
         // A member that still asks the other side gets no answer, and then makes an attempt of its own.
         wait::until_true("the partition to be noticed", PATIENCE, || {
