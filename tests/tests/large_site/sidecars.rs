@@ -1,8 +1,10 @@
 //! What the sidecars of an application cost: their memory, and their traffic while nothing happens.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use bindproxy_tests::cluster::Cluster;
+use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Slapd;
@@ -46,24 +48,33 @@ fn peak(what: &str, sidecars: &[Proxy]) -> u64 {
     peak
 }
 
+fn flood_once_and_repeatedly(sidecar: &Endpoint, names: Range<usize>) {
+    let last_fifth = names.end - names.len() / 5;
+    let refused = flood(sidecar, names.start..last_fifth, 1) + flood(sidecar, last_fifth..names.end, THRESHOLD);
+    assert_eq!(refused, names.len());
+}
+
 /// A sidecar without a limit on its CPU has a worker for each core of its node.
 #[test]
 #[ignore = "takes minutes: make large-site"]
 fn a_sidecar_stays_within_the_memory_of_the_example() {
     let slapd = directory::start(0);
-    let single = options::accounts();
-    let repeated = single / 4;
+    let names = options::accounts() * 5 / 4;
     for workers in [2, 32] {
         println!("\nthree sidecars with {workers} workers each");
         let files = Scratch::new("sidecars");
         let sidecars = start(&slapd, &files, 3, workers);
         assert!(peak("while idle", &sidecars) < MAX_IDLE_BYTES);
-        assert_eq!(flood(&sidecars[0].endpoint(), 0..single, 1), single);
-        assert_eq!(flood(&sidecars[0].endpoint(), single..single + repeated, THRESHOLD), repeated);
+        let attacked = sidecars[0].endpoint();
+        flood_once_and_repeatedly(&attacked, 0..names / 2);
+        // A new connection goes to the worker with the fewest, so these leave the second flood to the other workers.
+        sidecars[0].wait_for_gauge("bindproxy_connections_active", &[], 0.0);
+        let _idle: Vec<_> = (0..workers / 2).map(|_| attacked.connect()).collect();
+        flood_once_and_repeatedly(&attacked, names / 2..names);
         for sidecar in &sidecars {
             assert_eq!(sidecar.get("/api/v1/report").expect("a report").0, 200);
         }
-        assert!(peak(&format!("after {} invented names and a report", single + repeated), &sidecars) < LIMIT_BYTES);
+        assert!(peak(&format!("after {names} invented names and a report"), &sidecars) < LIMIT_BYTES);
     }
 }
 
