@@ -304,6 +304,13 @@ mod tests {
     }
 
     #[test]
+    fn a_number_may_name_its_base_in_either_case() {
+        for port in ["0x185", "0X185", "0o605", "0O605", "0b110000101", "0B110000101"] {
+            assert_eq!(map(&format!("port: {port}\n")), [("port".into(), Node::Integer(389))], "{port}");
+        }
+    }
+
+    #[test]
     fn a_syntax_error_names_line_and_column() {
         let problem = parse("listeners:\n- {name: a\nupstreams: [\n").unwrap_err();
         assert!(problem.cause.starts_with("this is not YAML in line "), "{problem}");
