@@ -94,10 +94,16 @@ impl Figure {
     }
 
     fn range(&self) -> String {
-        let low = self.samples.iter().copied().fold(f64::INFINITY, f64::min);
-        let high = self.samples.iter().copied().fold(f64::NEG_INFINITY, f64::max);
+        let (low, high) = extremes(&self.samples);
         if self.samples.len() < 2 { "-".to_owned() } else { format!("{} - {}", number(low), number(high)) }
     }
+}
+
+/// Returns the lowest and the highest value.
+pub fn extremes(values: &[f64]) -> (f64, f64) {
+    let low = values.iter().copied().fold(f64::INFINITY, f64::min);
+    let high = values.iter().copied().fold(f64::NEG_INFINITY, f64::max);
+    (low, high)
 }
 
 /// The middle value; not a number when there is none.

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::figure::{Figure, Target};
+use super::figure::{Figure, Target, extremes, median};
 use super::running::Running;
 use super::systems::{self, Behind};
 use super::works::Bench;
@@ -31,7 +31,7 @@ pub(super) struct Operation<'a> {
 }
 
 impl Bench {
-    /// Adds the figure of an operation's fewest instructions, as a multiple of those of `baseline` if there is one.
+    /// Adds the figure of an operation's instructions, as a multiple of those of `baseline` if there is one.
     pub(super) fn compare_instructions(
         &mut self,
         work: &str,
@@ -39,25 +39,30 @@ impl Bench {
         baseline: Option<&Path>,
         target: Target,
     ) -> Result<()> {
-        // Timers and the members' handshakes add a few percent to a run, and nothing takes instructions away.
-        let mut ours = f64::MAX;
-        let mut theirs = None;
+        let mut ours = Vec::new();
+        let mut theirs = Vec::new();
         for _ in 0..self.rounds {
-            ours = ours.min(self.instructions(&systems::program(&self.yard), operation)?);
+            ours.push(self.instructions(&systems::program(&self.yard), operation)?);
             if let Some(baseline) = baseline {
-                theirs = Some(self.instructions(baseline, operation)?.min(theirs.unwrap_or(f64::MAX)));
+                theirs.push(self.instructions(baseline, operation)?);
             }
         }
-        self.figures.push(match theirs {
-            Some(theirs) => Figure::single(
-                work,
-                "instructions / baseline",
-                target,
-                ours / theirs,
-                format!("{ours:.0} / {theirs:.0}"),
-            ),
-            None => Figure::single(work, "instructions", Target::Shown, ours, "--baseline compares".to_owned()),
-        });
+        let mut figure = Figure {
+            work: work.to_owned(),
+            what: "instructions".to_owned(),
+            target: Target::Shown,
+            samples: ours.clone(),
+            seen: "--baseline compares".to_owned(),
+        };
+        if baseline.is_some() {
+            // Timers add a few percent to single runs, so each of ours is compared with the median of the baseline's.
+            let usual = median(&theirs);
+            figure.what = "instructions / baseline".to_owned();
+            figure.target = target;
+            figure.samples = ours.iter().map(|count| count / usual).collect();
+            figure.seen = format!("{} / {}", with_range(&ours), with_range(&theirs));
+        }
+        self.figures.push(figure);
         Ok(())
     }
 
@@ -77,6 +82,11 @@ impl Bench {
         let total: f64 = counts.iter().map(|file| take_count(file)).sum::<Result<_>>()?;
         Ok(total / f64::from(operations))
     }
+}
+
+fn with_range(counts: &[f64]) -> String {
+    let (low, high) = extremes(counts);
+    format!("{:.0} [{low:.0} - {high:.0}]", median(counts))
 }
 
 /// Only the time under load is counted, because joining and leaving a cluster differ from run to run.

@@ -23,7 +23,7 @@ impl Bench {
             load: "--mode login --users 100",
         };
         let refusal = Operation { load: "--mode bad-bind", ..login };
-        self.compare_instructions("login at 3 members", &login, baseline, Target::AtMost(1.01))?;
-        self.compare_instructions("refusal at 3 members", &refusal, baseline, Target::AtMost(1.05))
+        self.compare_instructions("login at 3 members", &login, baseline, Target::AtMost(1.02))?;
+        self.compare_instructions("refusal at 3 members", &refusal, baseline, Target::AtMost(1.02))
     }
 }
