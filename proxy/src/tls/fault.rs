@@ -112,8 +112,8 @@ impl TlsFault {
             // Windows resets the connection where other servers send an alert.
             Self::Closed => {
                 return format!(
-                    "give the server a certificate if it has none, or else {OFFER}; if it demands a certificate from its \
-                 clients, write tls.certificateFile with tls.keyFile"
+                    "give the server a certificate if it has none, or else {OFFER}; if it demands a certificate from \
+                     its clients, write tls.certificateFile with tls.keyFile"
                 );
             }
             Self::NotTls => "give the server a certificate and a key, and check its log",

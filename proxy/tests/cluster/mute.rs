@@ -124,7 +124,8 @@ mod slow {
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn a_member_that_does_not_read_delays_no_client_and_gets_anti_entropy_later() {
         let directory = directory().await;
-        let (files, socket) = (Arc::new(Scratch::new("members")), listener());
+        let files = Arc::new(Scratch::new("members"));
+        let socket = listener();
         let cluster = Cluster::at(files.path(), CLUSTER, &[free_address(), socket.local_addr().unwrap()]);
         let honest = start(&cluster.member(0), &directory, &files);
         let shared = honest.server.shared.clone();

@@ -8,7 +8,8 @@ use crate::every_directory::settled::start;
 
 #[test]
 fn the_lines_that_explain_names_are_in_the_access_log() {
-    let (server, (directory, reading)) = (crate::directory(), start(&[]));
+    let server = crate::directory();
+    let (directory, reading) = start(&[]);
     let dn = directory.add_user("fails-directly", "right");
     for failures in 1..=2 {
         assert_eq!(login(&directory.endpoint(), &dn, "old"), 49);

@@ -62,7 +62,8 @@ fn reader(name: &str, password: &str) -> (String, Contact) {
 #[test]
 fn no_form_of_a_file_costs_a_failed_bind() {
     const PASSWORD: &str = "Grüße-4711";
-    let ((directory, _), (dn, contact)) = (setting(), reader("saved-reader", PASSWORD));
+    let (directory, _) = setting();
+    let (dn, contact) = reader("saved-reader", PASSWORD);
     let authority = std::fs::read_to_string(contact.files.join("ca")).expect("the authority");
     let passwords = saved::texts(PASSWORD);
     for ((form, ca), (encoding, password)) in saved::certificates(&[&authority]).iter().zip(passwords.iter().cycle()) {
@@ -83,7 +84,8 @@ fn no_form_of_a_file_costs_a_failed_bind() {
 
 #[test]
 fn a_refusal_of_the_reader_account_is_put_into_words() {
-    let ((directory, _), (dn, contact)) = (setting(), reader("locked-reader", "right"));
+    let (directory, _) = setting();
+    let (dn, contact) = reader("locked-reader", "right");
     directory.lock(&dn);
     contact.is_refused(": the account is locked; unlock it");
     let (passes, output) = Contact::new(&directory.ldaps(), QUIRKS.nobody, "right").check("");

@@ -26,7 +26,8 @@ struct Setting {
 
 impl Setting {
     fn new(reader: &str) -> Self {
-        let (server, turn) = (DirectoryServer389::shared(), TURN_AT_389.lock());
+        let server = DirectoryServer389::shared();
+        let turn = TURN_AT_389.lock();
         let policy = [
             ("passwordLockout", "on"),
             ("passwordMaxFailure", "3"),

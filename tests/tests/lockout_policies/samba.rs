@@ -16,7 +16,8 @@ use crate::{PASSWORD, PATIENT, SOFT_LOCKOUT, TURN_AT_SAMBA};
 const HOUR: &str = "-36000000000";
 
 fn with_threshold(threshold: &str) -> (&'static Samba, MutexGuard<'static, ()>) {
-    let (samba, turn) = (Samba::shared(), TURN_AT_SAMBA.lock());
+    let samba = Samba::shared();
+    let turn = TURN_AT_SAMBA.lock();
     front::replace(&mut samba.admin(), DOMAIN, &[("lockoutThreshold", threshold), ("lockOutObservationWindow", HOUR)]);
     (samba, turn)
 }

@@ -31,7 +31,8 @@ fn port(slapd: &Slapd) -> String {
 
 #[test]
 fn upstreams_that_hold_different_directories_fail_the_check_and_the_proxy_warns() {
-    let (corp, mut other) = (Slapd::shared(), Slapd::start(&Settings::default()));
+    let corp = Slapd::shared();
+    let mut other = Slapd::start(&Settings::default());
     let dn = corp.add_user("of-one-directory", "right");
     let configuration = Configuration::in_front_of(&corp.endpoint())
         .upstream("other", &other.endpoint(), "priority: 1")

@@ -194,7 +194,8 @@ impl Script for FailTogether {
 
 #[test]
 fn the_counter_of_a_standby_holds_nothing_back_while_the_primary_is_healthy() {
-    let (mut primary, standby) = (directory("1800"), directory("1800"));
+    let mut primary = directory("1800");
+    let standby = directory("1800");
     let dn = Slapd::dn("alice");
     (0..4).for_each(|_| assert_eq!(login(&standby.endpoint(), &dn, "typo"), 49));
     let configuration = protecting(&primary, "reserve: 2").upstream("standby", &standby.endpoint(), "priority: 1");

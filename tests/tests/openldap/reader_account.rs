@@ -60,7 +60,8 @@ fn empty_standbys_leave_the_accounts_of_the_primary_protected() {
 
 #[test]
 fn a_standby_with_another_password_fails_once_and_leaves_the_primary_protected() {
-    let (primary, standby) = (with_reader(PASSWORD), with_reader("former"));
+    let primary = with_reader(PASSWORD);
+    let standby = with_reader("former");
     let reading = reading(&[(standby.endpoint(), 1), (primary.endpoint(), 0)], PASSWORD);
     wait_for_access(&reading, 1, "Readable");
     guesses_lock_nobody(&reading, &primary);

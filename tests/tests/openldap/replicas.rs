@@ -16,7 +16,8 @@ const FIRST_TTL: &str = "firstTTLSeconds: 1";
 
 #[test]
 fn a_new_password_is_right_soon_after_the_replica_has_it() {
-    let (replica, portal) = (Slapd::start(&Settings::default()), Slapd::start(&Settings::default()));
+    let replica = Slapd::start(&Settings::default());
+    let portal = Slapd::start(&Settings::default());
     let proxy = Configuration::default()
         .upstream("replica", &replica.endpoint(), "priority: 0")
         .upstream("portal", &portal.endpoint(), "priority: 1")
@@ -43,7 +44,8 @@ fn a_new_password_is_right_soon_after_the_replica_has_it() {
 /// A password that is wrong for good costs one attempt more, and no third.
 #[test]
 fn a_wrong_password_is_asked_about_twice() {
-    let (one, other) = (Slapd::start(&Settings::default()), Slapd::start(&Settings::default()));
+    let one = Slapd::start(&Settings::default());
+    let other = Slapd::start(&Settings::default());
     let proxy = Configuration::default()
         .upstream("one", &one.endpoint(), "priority: 0")
         .upstream("other", &other.endpoint(), "priority: 1")

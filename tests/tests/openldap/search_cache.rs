@@ -76,7 +76,8 @@ fn a_hidden_root_dse_does_not_hide_who_must_change_the_password() {
 #[test]
 fn a_failover_keeps_answers_but_not_beyond_their_time() {
     const TTL: Duration = Duration::from_secs(3);
-    let (mut first, second) = (Slapd::start(&Settings::default()), Slapd::shared());
+    let mut first = Slapd::start(&Settings::default());
+    let second = Slapd::shared();
     let [group, _] = [&first, second].map(|slapd| Group::add(slapd, "cache-failover"));
     let proxy = Configuration::default()
         .upstream("first", &first.endpoint(), "priority: 0")

@@ -40,7 +40,8 @@ pub(crate) fn two_members(slapd: &Slapd, files: &Scratch, second_program: &Path)
 
 /// Returns status and body for each request, at a site with an old password and a locked account.
 fn answers() -> Map<String, Value> {
-    let (slapd, files) = (Slapd::start(&Settings::default()), Scratch::new("routes"));
+    let slapd = Slapd::start(&Settings::default());
+    let files = Scratch::new("routes");
     let [alice, locked] = ["alice", "locked"].map(|user| slapd.add_user(user, "former"));
     slapd.modify(&alice, &[(Change::Replace, "userPassword", &[b"right"])]);
     for guess in ["one", "two", "three"] {

@@ -53,7 +53,8 @@ fn sub_code_773_for_a_password_that_must_be_changed_is_not_remembered() {
 
 #[test]
 fn sub_code_532_for_an_expired_password_is_not_remembered() {
-    let (samba, (_, proxy)) = (crate::directory(), setting());
+    let samba = crate::directory();
+    let (_, proxy) = setting();
     let dn = samba.add_user("expired", "right");
     samba.write_past_the_rules(&dn, "pwdLastSet", "132223104000000000");
     let direct = samba.endpoint().connect().ask(&request::bind(&dn, "right"));

@@ -9,7 +9,8 @@ use crate::server::{RIGHT, Server};
 use crate::site::{BRISK, Illness, Site};
 
 fn with_site(has_tls: bool, test: impl FnOnce(Site<'_>)) {
-    let (first, second) = (Server::slapd(), Server::slapd());
+    let first = Server::slapd();
+    let second = Server::slapd();
     test(Site::new(&mut [first, second], has_tls));
 }
 

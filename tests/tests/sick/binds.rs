@@ -32,7 +32,8 @@ impl Script for FailsBinds {
 #[test]
 fn a_server_whose_settings_forbid_binds_is_skipped_until_they_are_fixed() {
     for (global, code) in [("disallow bind_simple", 53), ("security simple_bind=128", 13)] {
-        let (mut first, second) = (slapd(Settings::default()), slapd(Settings::default()));
+        let mut first = slapd(Settings::default());
+        let second = slapd(Settings::default());
         first.reconfigure(&Settings { global, ..Settings::default() });
         let (proxy, dn) = (two(&first.endpoint(), &second).start(), Slapd::dn("person-0"));
         assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), code);
@@ -49,7 +50,8 @@ fn a_server_whose_settings_forbid_binds_is_skipped_until_they_are_fixed() {
 
 #[test]
 fn a_server_that_fails_or_drops_every_bind_is_skipped() {
-    let (first, second) = (slapd(Settings::default()), slapd(Settings::default()));
+    let first = slapd(Settings::default());
+    let second = slapd(Settings::default());
     for (code, has_soft_lockout) in [(Some(1), false), (None, false), (Some(80), true), (None, true)] {
         let (front, scratch) = (Front::before(first.endpoint(), Arc::new(FailsBinds("", code))), Scratch::new("binds"));
         let both = two(&front.endpoint(), &second);
@@ -61,7 +63,8 @@ fn a_server_that_fails_or_drops_every_bind_is_skipped() {
 
 #[test]
 fn a_name_outside_the_bases_does_not_hide_that_binds_fail() {
-    let (first, second) = (slapd(Settings::default()), slapd(Settings::default()));
+    let first = slapd(Settings::default());
+    let second = slapd(Settings::default());
     let front = Front::before(first.endpoint(), Arc::new(FailsBinds("", Some(52))));
     let proxy = two(&front.endpoint(), &second).start();
     wait::until_true("the second server", PATIENCE, || login(&proxy.endpoint(), "cn=admin,cn=config", "any") == 49);
@@ -69,7 +72,8 @@ fn a_name_outside_the_bases_does_not_hide_that_binds_fail() {
 
 #[test]
 fn an_error_that_all_servers_give_to_unknown_names_makes_none_sick() {
-    let (first, second) = (slapd(Settings::default()), slapd(Settings::default()));
+    let first = slapd(Settings::default());
+    let second = slapd(Settings::default());
     let [one, other] = [&first, &second].map(|it| Front::before(it.endpoint(), Arc::new(FailsBinds("cn=", Some(53)))));
     let both = Configuration::in_front_of(&one.endpoint()).upstream("second", &other.endpoint(), "priority: 1");
     let proxy = both.section("upstreamPolicy", BRISK).start();

@@ -15,7 +15,9 @@ use crate::site::BRISK;
 
 #[test]
 fn certificate_expiry_is_announced_and_no_resumed_session_hides_it() {
-    let (server, scratch, dn) = (slapd(Settings::default()), Scratch::new("end"), Slapd::dn("person-0"));
+    let server = slapd(Settings::default());
+    let scratch = Scratch::new("end");
+    let dn = Slapd::dn("person-0");
     let authority = Authority::new(scratch.path());
     let brief = authority.server_for("brief", &[], Duration::from_secs(10));
     // Unlike slapd, another bindproxy resumes sessions.

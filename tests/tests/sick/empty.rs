@@ -35,7 +35,8 @@ fn two(first: &Slapd, second: &Slapd) -> Configuration {
 #[test]
 fn right_passwords_work_once_the_only_server_is_filled() {
     for reads in [None, Some(""), Some("softLockout")] {
-        let (mut server, scratch) = (slapd(Settings::default()), Scratch::new("empty"));
+        let mut server = slapd(Settings::default());
+        let scratch = Scratch::new("empty");
         let configuration = Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", BRISK);
         let proxy = match reads {
             None => configuration.start(),
@@ -78,7 +79,9 @@ fn an_old_password_is_asked_about_once_after_the_server_is_filled() {
 
 #[test]
 fn what_an_empty_server_refused_is_withdrawn_at_all_members_when_it_is_skipped() {
-    let (first, second, scratch) = (empty(), slapd(Settings::default()), Scratch::new("members"));
+    let first = empty();
+    let second = slapd(Settings::default());
+    let scratch = Scratch::new("members");
     let cluster = Cluster::new(scratch.path(), "sick", 2);
     let start = |configuration: Configuration, number| {
         configuration.member(&cluster.member(number).with_seeds(&[cluster.address(1)]), "").start()
@@ -120,7 +123,8 @@ fn a_replica_halfway_through_its_first_copy_is_skipped() {
 #[test]
 fn the_reader_account_shows_that_a_server_is_empty_where_anonymous_clients_see_nothing() {
     let closed = || Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
-    let (first, second) = (slapd(Settings { is_empty: true, ..closed() }), slapd(closed()));
+    let first = slapd(Settings { is_empty: true, ..closed() });
+    let second = slapd(closed());
     let scratch = Scratch::new("closed");
     let proxy = with_reader(two(&first, &second).section("upstreamPolicy", BRISK), &scratch).start();
     wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == 0);
@@ -129,7 +133,8 @@ fn the_reader_account_shows_that_a_server_is_empty_where_anonymous_clients_see_n
 
 #[test]
 fn right_passwords_work_when_the_filled_server_is_back_beside_an_empty_one() {
-    let (first, mut second) = (empty(), slapd(Settings::default()));
+    let first = empty();
+    let mut second = slapd(Settings::default());
     let slow_return = "healthCheck: {intervalSeconds: 1, successThreshold: 6}";
     let proxy = two(&first, &second).section("upstreamPolicy", slow_return).start();
     let log_in = || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT);
@@ -143,7 +148,8 @@ fn right_passwords_work_when_the_filled_server_is_back_beside_an_empty_one() {
 
 #[test]
 fn the_help_desk_asks_a_server_that_has_its_entries() {
-    let (first, second) = (empty(), slapd(Settings::default()));
+    let first = empty();
+    let second = slapd(Settings::default());
     let proxy = two(&first, &second).section("upstreamPolicy", BRISK).section("directory", "").start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &MISSING, 1.0);
     let (_, explained) = ask(&proxy, "person-0");
@@ -152,7 +158,8 @@ fn the_help_desk_asks_a_server_that_has_its_entries() {
 
 #[test]
 fn the_reader_account_shows_that_389_ds_has_only_its_base_entry() {
-    let (new, filled) = (DirectoryServer389::start_without_tls(), Server::server_389());
+    let new = DirectoryServer389::start_without_tls();
+    let filled = Server::server_389();
     let both = Configuration::default().upstream("new", &new.endpoint(), "priority: 0");
     let both = both.upstream("filled", &filled.endpoint(), "priority: 1").section("upstreamPolicy", BRISK);
     let scratch = Scratch::new("new");
@@ -162,7 +169,8 @@ fn the_reader_account_shows_that_389_ds_has_only_its_base_entry() {
 
 #[test]
 fn a_dead_link_is_found_where_only_binds_show_it() {
-    let (mut first, second) = (slapd(Settings::default()), slapd(Settings::default()));
+    let mut first = slapd(Settings::default());
+    let second = slapd(Settings::default());
     first.lose_link("require authc");
     let proxy = two(&first, &second).section("upstreamPolicy", BRISK).start();
     let dn = Slapd::dn("person-0");
@@ -176,7 +184,8 @@ fn a_dead_link_is_found_where_only_binds_show_it() {
 
 #[test]
 fn no_cached_search_outlasts_an_empty_server() {
-    let (server, dn) = (empty(), Slapd::dn("person-0"));
+    let server = empty();
+    let dn = Slapd::dn("person-0");
     let rules = format!("rules: [{{name: people, base: '{dn}', ttlSeconds: 600, negativeTTLSeconds: 600}}]");
     let configuration = Configuration::in_front_of(&server.endpoint()).section("searchCache", &rules);
     let proxy = configuration.section("upstreamPolicy", BRISK).start();

@@ -52,7 +52,8 @@ fn a_writer_at_the_standby_is_disconnected_after_its_refusal_and_a_reader_stays(
 
 #[test]
 fn a_refused_writer_that_never_pauses_is_disconnected_after_5_s() {
-    let (primary, standby) = (slapd(Settings::default()), standby());
+    let primary = slapd(Settings::default());
+    let standby = standby();
     let mut servers = [primary, standby].map(Server::Slapd);
     let site = Site::new(&mut servers, false);
     site.forwarders[0].set(State::Refused);
@@ -74,7 +75,8 @@ fn a_refused_writer_that_never_pauses_is_disconnected_after_5_s() {
 
 #[test]
 fn a_refused_write_has_the_primary_checked_ahead_of_schedule() {
-    let (primary, standby) = (slapd(Settings::default()), standby());
+    let primary = slapd(Settings::default());
+    let standby = standby();
     let mut servers = [primary, standby].map(Server::Slapd);
     let site = Site::new(&mut servers, false);
     site.forwarders[0].set(State::Refused);
@@ -102,7 +104,8 @@ fn standby() -> Slapd {
 #[test]
 fn a_primary_that_hides_more_than_its_standby_is_used_after_one_refused_write() {
     let strict = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
-    let (mut primary, standby) = (slapd(strict), standby());
+    let mut primary = slapd(strict);
+    let standby = standby();
     let proxy = two(&primary.endpoint(), &standby).start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
     assert_eq!(write_once(&proxy), Ok(53));
@@ -120,7 +123,8 @@ fn a_primary_that_hides_more_than_its_standby_is_used_after_one_refused_write() 
 fn refused_writers_that_come_back_together_all_reach_the_hiding_primary() {
     let strict =
         Settings { access: vec!["to * by self write by users read by * none".to_owned()], ..Settings::default() };
-    let (primary, standby) = (slapd(strict), standby());
+    let primary = slapd(strict);
+    let standby = standby();
     let front = Front::before(primary.endpoint(), Arc::new(LogInTogether::default()));
     let proxy = two(&front.endpoint(), &standby).start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
@@ -156,7 +160,8 @@ impl Script for LogInTogether {
 #[test]
 fn a_writer_whose_login_has_not_reached_the_hiding_primary_tests_it_again() {
     let strict = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
-    let (primary, standby) = (slapd(strict), standby());
+    let primary = slapd(strict);
+    let standby = standby();
     let mut servers = [primary, standby].map(Server::Slapd);
     let site = Site::new(&mut servers, false);
     let proxy = site.by_upstreams().section("upstreamPolicy", "connectTimeoutSeconds: 60").start();
@@ -171,7 +176,9 @@ fn a_writer_whose_login_has_not_reached_the_hiding_primary_tests_it_again() {
 #[test]
 fn a_primary_that_lacks_only_the_reader_account_is_used_after_one_refused_write() {
     let writable = Settings { access: vec!["to * by self write by * read".to_owned()], ..Settings::default() };
-    let (primary, standby, scratch) = (slapd(writable), standby(), Scratch::new("reader"));
+    let primary = slapd(writable);
+    let standby = standby();
+    let scratch = Scratch::new("reader");
     assert_eq!(primary.admin().ask(&request::delete(&Slapd::dn("reader"))).code(), 0);
     let (proxy, writer) = (with_reader(two(&primary.endpoint(), &standby), &scratch).start(), Slapd::dn("service"));
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
@@ -183,7 +190,8 @@ fn a_primary_that_lacks_only_the_reader_account_is_used_after_one_refused_write(
 
 #[test]
 fn an_empty_primary_gets_one_login_of_a_refused_writer_and_its_refusal_is_not_passed_on() {
-    let (primary, standby) = (slapd(Settings { is_empty: true, ..Settings::default() }), standby());
+    let primary = slapd(Settings { is_empty: true, ..Settings::default() });
+    let standby = standby();
     let (proxy, [writer, other]) = (two(&primary.endpoint(), &standby).start(), ["service", "person-0"].map(Slapd::dn));
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
     let write = request::modify(&writer, &[(Change::Replace, "sn", &[b"written"])]);
@@ -199,7 +207,8 @@ fn an_empty_primary_gets_one_login_of_a_refused_writer_and_its_refusal_is_not_pa
 
 #[test]
 fn the_administrator_who_logs_in_at_an_empty_primary_does_not_make_it_healthy() {
-    let (primary, standby) = (slapd(Settings { is_empty: true, ..Settings::default() }), standby());
+    let primary = slapd(Settings { is_empty: true, ..Settings::default() });
+    let standby = standby();
     let proxy = two(&primary.endpoint(), &standby).start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
     let before = primary.binds(ADMIN);

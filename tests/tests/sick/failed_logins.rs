@@ -128,7 +128,8 @@ impl Script for HangsAtLogins {
 
 #[test]
 fn a_server_whose_backend_hangs_is_skipped_when_another_accepts_a_login_that_has_timed_out() {
-    let (first, second) = (slapd(Settings::default()), slapd(Settings::default()));
+    let first = slapd(Settings::default());
+    let second = slapd(Settings::default());
     let front = Front::before(first.endpoint(), Arc::new(HangsAtLogins));
     let both = Configuration::in_front_of(&front.endpoint()).upstream("second", &second.endpoint(), "priority: 1");
     let proxy = both
@@ -145,7 +146,8 @@ fn a_server_whose_backend_hangs_is_skipped_when_another_accepts_a_login_that_has
 /// The forwarder stands for a Service of Kubernetes, whose open connections stay with a pod that it has dropped.
 #[test]
 fn the_second_try_of_a_good_password_avoids_the_connections_to_an_empty_pod() {
-    let (full, empty) = (slapd(Settings::default()), slapd(Settings { is_empty: true, ..Settings::default() }));
+    let full = slapd(Settings::default());
+    let empty = slapd(Settings { is_empty: true, ..Settings::default() });
     let service = Forwarder::start(full.endpoint().socket_address());
     let proxy = Configuration::in_front_of(&service.endpoint())
         .section("upstreamPolicy", "connectTimeoutSeconds: 60, healthCheck: {enabled: false}")

@@ -47,7 +47,8 @@ fn a_directory_may_hide_its_base_entry() {
     for settings in
         [with_rule("to * by users read by * none"), with_rule("to * by users read by anonymous auth"), authc]
     {
-        let (first, second) = (slapd(settings.clone()), slapd(settings));
+        let first = slapd(settings.clone());
+        let second = slapd(settings);
         let (proxy, dn) = (two(&first.endpoint(), &second).start(), Slapd::dn("person-0"));
         during_checks(&first, || {});
         assert_eq!((login(&proxy.endpoint(), &dn, RIGHT), first.binds(&dn), is_sick(&proxy)), (0, 1, false));
@@ -58,7 +59,8 @@ fn a_directory_may_hide_its_base_entry() {
 fn access_rules_may_be_tightened_one_server_at_a_time() {
     // The rule follows an attribute, so that it changes while the server runs.
     let rule = with_rule("to filter=(description=closed) by users read by * none\naccess to * by * read");
-    let (first, second) = (slapd(rule.clone()), slapd(rule));
+    let first = slapd(rule.clone());
+    let second = slapd(rule);
     let (proxy, dn) = (two(&first.endpoint(), &second).start(), Slapd::dn("service"));
     let mut pool = proxy.endpoint().connect();
     assert_eq!(pool.bind(&dn, RIGHT), 0);
@@ -107,7 +109,8 @@ impl Script for SlowSearch {
 
 #[test]
 fn a_slow_search_is_not_cut_while_the_server_answers_checks() {
-    let (first, second) = (slapd(Settings::default()), slapd(Settings::default()));
+    let first = slapd(Settings::default());
+    let second = slapd(Settings::default());
     let script = Arc::new(SlowSearch::default());
     let front = Front::before(first.endpoint(), script.clone());
     let (proxy, dn) = (two(&front.endpoint(), &second).start(), Slapd::dn("service"));
@@ -121,7 +124,8 @@ fn a_slow_search_is_not_cut_while_the_server_answers_checks() {
 
 #[test]
 fn a_login_outlasts_the_only_server_taking_no_new_connections() {
-    let (server, clock) = (slapd(Settings::default()), slapd(Settings::default()));
+    let server = slapd(Settings::default());
+    let clock = slapd(Settings::default());
     let forwarder = Forwarder::start(server.endpoint().socket_address());
     let [proxy, _ticking] = [forwarder.endpoint(), clock.endpoint()]
         .map(|server| Configuration::in_front_of(&server).section("upstreamPolicy", BRISK).start());
@@ -134,7 +138,8 @@ fn a_login_outlasts_the_only_server_taking_no_new_connections() {
 
 #[test]
 fn no_client_makes_a_server_sick_by_its_choice_of_names() {
-    let (first, second) = (slapd(Settings::default()), slapd(Settings::default()));
+    let first = slapd(Settings::default());
+    let second = slapd(Settings::default());
     let front = Front::before(first.endpoint(), Arc::new(RefersAbroad));
     let (proxy, mut number) = (two(&front.endpoint(), &second).start(), 0);
     during_checks(&first, || {
@@ -161,7 +166,8 @@ impl Script for RefersAbroad {
 
 #[test]
 fn the_reader_account_does_not_log_in_for_each_check() {
-    let (server, scratch) = (slapd(Settings::default()), Scratch::new("reader"));
+    let server = slapd(Settings::default());
+    let scratch = Scratch::new("reader");
     let _proxy =
         with_reader(Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", BRISK), &scratch).start();
     during_checks(&server, || {});
@@ -181,7 +187,8 @@ fn no_connection_is_kept_to_a_server_that_only_seemed_far_away() {
 
 #[test]
 fn the_restart_of_a_distant_server_does_not_make_the_reader_account_log_in_again_and_again() {
-    let (server, scratch) = (slapd(Settings::default()), Scratch::new("reader"));
+    let server = slapd(Settings::default());
+    let scratch = Scratch::new("reader");
     let front = Front::before(server.endpoint(), Arc::new(Sluggish(AtomicBool::new(true))));
     let forwarder = Forwarder::start(front.endpoint().socket_address());
     let policy = format!("{BRISK}, connectTimeoutSeconds: 60");
@@ -202,7 +209,8 @@ fn the_restart_of_a_distant_server_does_not_make_the_reader_account_log_in_again
 
 #[test]
 fn without_health_checks_a_primary_that_has_restarted_is_used_again() {
-    let (first, second) = (slapd(Settings::default()), slapd(Settings::default()));
+    let first = slapd(Settings::default());
+    let second = slapd(Settings::default());
     let forwarder = Forwarder::start(first.endpoint().socket_address());
     let proxy = Configuration::in_front_of(&forwarder.endpoint())
         .upstream("second", &second.endpoint(), "priority: 1")

@@ -24,7 +24,8 @@ fn codes_to_end(client: &mut Connection) -> Vec<(u32, u32)> {
 #[test]
 fn a_pool_is_cut_off_from_a_frozen_server_beside_a_healthy_one() {
     for sharing in ["mode: Off", "mode: SameCredentials, connections: 1, afterMilliseconds: 0"] {
-        let (server, other) = (slapd(Settings::default()), slapd(Settings::default()));
+        let server = slapd(Settings::default());
+        let other = slapd(Settings::default());
         let (dn, policy) = (Slapd::dn("service"), format!("{BRISK}, sharing: {{{sharing}}}"));
         let proxy = Configuration::in_front_of(&server.endpoint())
             .upstream("other", &other.endpoint(), "priority: 1")
@@ -47,7 +48,8 @@ fn a_pool_is_cut_off_from_a_frozen_server_beside_a_healthy_one() {
 #[test]
 fn a_pool_outlasts_a_long_pause_of_the_only_server() {
     for sharing in ["mode: Off", "mode: SameCredentials, connections: 1, afterMilliseconds: 0"] {
-        let (server, clock) = (slapd(Settings::default()), slapd(Settings::default()));
+        let server = slapd(Settings::default());
+        let clock = slapd(Settings::default());
         let policy = format!("{BRISK}, sharing: {{{sharing}}}");
         let [proxy, _ticking] = [&server, &clock]
             .map(|it| Configuration::in_front_of(&it.endpoint()).section("upstreamPolicy", &policy).start());
@@ -66,7 +68,8 @@ fn a_pool_outlasts_a_long_pause_of_the_only_server() {
 
 #[test]
 fn idle_logins_stay_at_a_server_that_takes_no_new_connections_although_another_does() {
-    let (first, second) = (Server::slapd(), Server::slapd());
+    let first = Server::slapd();
+    let second = Server::slapd();
     let mut servers = [first, second];
     let site = Site::new(&mut servers, false);
     let (proxy, dn) = (site.by_upstreams().start(), Slapd::dn("service"));
@@ -81,7 +84,8 @@ fn idle_logins_stay_at_a_server_that_takes_no_new_connections_although_another_d
 
 #[test]
 fn a_reset_of_all_connections_costs_one_login() {
-    let (first, second) = (Server::slapd(), Server::slapd());
+    let first = Server::slapd();
+    let second = Server::slapd();
     let mut servers = [first, second];
     let site = Site::new(&mut servers, false);
     let (proxy, dn) = (site.by_upstreams().argument("--workers=1").start(), Slapd::dn("person-0"));
@@ -94,7 +98,8 @@ fn a_reset_of_all_connections_costs_one_login() {
 
 #[test]
 fn clients_that_stay_return_to_the_better_priority() {
-    let (first, second) = (slapd(Settings::default()), slapd(Settings::default()));
+    let first = slapd(Settings::default());
+    let second = slapd(Settings::default());
     let mut servers = [first, second].map(Server::Slapd);
     let site = Site::new(&mut servers, false);
     let Server::Slapd(first) = &site.servers[0] else { panic!("not a slapd") };

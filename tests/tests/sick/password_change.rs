@@ -43,7 +43,8 @@ impl Script for Filter {
 
 /// The owner tries the new password before and after the proxy has lost sight of the change.
 fn new_password_works_afterwards(change: impl Fn(&str) -> Vec<u8>, client_waits: bool, old_password_is_retried: usize) {
-    let (server, filter) = (slapd(Settings::default()), Arc::new(Filter::default()));
+    let server = slapd(Settings::default());
+    let filter = Arc::new(Filter::default());
     let (front, dn) = (Front::before(server.endpoint(), filter.clone()), Slapd::dn("person-0"));
     let configuration = Configuration::in_front_of(&front.endpoint()).section("cache", "firstTTLSeconds: 2");
     let proxy = configuration.section("upstreamPolicy", "requestTimeoutSeconds: 3").start();

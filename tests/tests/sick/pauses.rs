@@ -63,7 +63,8 @@ fn a_primary_that_stalls_has_the_same_head_start_by_its_srv_record() {
 
 fn stall_beside_standby(configure: fn(&Site<'_>) -> (Configuration, Option<Names>)) {
     let read_only = Settings { global: "restrict write", ..Settings::default() };
-    let (primary, standby) = (Server::slapd(), slapd(read_only));
+    let primary = Server::slapd();
+    let standby = slapd(read_only);
     let mut servers = [primary, Server::Slapd(standby)];
     let site = Site::new(&mut servers, true);
     // The standby's turn comes a second after `connectTimeoutSeconds`, which a busy machine must not reach.
@@ -90,7 +91,8 @@ fn stall_beside_standby(configure: fn(&Site<'_>) -> (Configuration, Option<Names
 /// A fraction of this wait would be longer than the test's patience.
 #[test]
 fn a_long_request_timeout_does_not_keep_logins_from_the_standby() {
-    let (primary, standby) = (Server::slapd(), Server::slapd());
+    let primary = Server::slapd();
+    let standby = Server::slapd();
     let mut servers = [primary, standby];
     let site = Site::new(&mut servers, true);
     let policy = "requestTimeoutSeconds: 300, healthCheck: {enabled: false}";
@@ -116,7 +118,8 @@ fn a_rush_of_logins_gets_in_at_a_server_that_takes_longer_than_the_connect_timeo
 
 #[test]
 fn logins_work_in_a_rolling_restart_that_is_faster_than_the_checks() {
-    let (first, second) = (Server::slapd(), Server::slapd());
+    let first = Server::slapd();
+    let second = Server::slapd();
     let mut servers = [first, second];
     let site = Site::new(&mut servers, true);
     let proxy = site.by_upstreams().section("upstreamPolicy", "connectTimeoutSeconds: 60").start();
@@ -132,7 +135,8 @@ fn logins_work_in_a_rolling_restart_that_is_faster_than_the_checks() {
 
 #[test]
 fn logins_wait_for_a_primary_that_pauses_rather_than_fail_at_an_empty_standby() {
-    let (first, mut second) = (Server::slapd(), Server::slapd());
+    let first = Server::slapd();
+    let mut second = Server::slapd();
     second.empty();
     let mut servers = [first, second];
     let site = Site::new(&mut servers, true);

@@ -30,7 +30,8 @@ fn check_warns_of_the_server_that_the_proxy_skips_in_the_same_words() {
         (Settings { is_empty: true, ..strict() }, strict(), true, "it refuses the account directory.bindDN"),
         (Settings::default(), copied(), false, "dc=example,dc=org lacks the contextCSN"),
     ] {
-        let (first, second) = (slapd(first), slapd(second));
+        let first = slapd(first);
+        let second = slapd(second);
         // The first write gives a provider its contextCSN.
         second.add_user("late", "any");
         let (both, scratch) = (two(&first.endpoint(), &second), Scratch::new("reports"));
@@ -47,7 +48,8 @@ fn check_warns_of_the_server_that_the_proxy_skips_in_the_same_words() {
 
 #[test]
 fn check_is_silent_about_equal_servers_and_names_a_suffix_that_only_one_has() {
-    let (server, [empty, filled]) = (slapd(Settings::default()), empty_and_filled());
+    let server = slapd(Settings::default());
+    let [empty, filled] = empty_and_filled();
     let warnings = |first: &Slapd| health_warnings(&two(&first.endpoint(), &filled).start());
     assert_eq!(warnings(&server), [""; 0]);
     let warnings = warnings(&empty);

@@ -15,7 +15,8 @@ use crate::site::BRISK;
 
 #[test]
 fn a_listener_that_refuses_sends_libldap_on_and_opens_again_by_itself() {
-    let (mut server, other) = (slapd(Settings::default()), slapd(Settings::default()));
+    let mut server = slapd(Settings::default());
+    let other = slapd(Settings::default());
     let (address, scratch, dn) = (ports::free_address(), Scratch::new("when-down"), Slapd::dn("person-0"));
     let refusing = [Endpoint::tcp(address), Endpoint::unix(&scratch.join("socket"))];
     let mut proxy = Configuration::in_front_of(&server.endpoint())

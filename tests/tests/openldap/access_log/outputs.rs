@@ -84,7 +84,8 @@ mod slow {
     #[test]
     fn a_stalled_reader_costs_searches_first_and_bounded_memory() {
         let slapd = Slapd::shared();
-        let (dn, log) = (slapd.add_user("access-stalled", "right"), Log::new());
+        let dn = slapd.add_user("access-stalled", "right");
+        let log = Log::new();
         let pipe = stalled_pipe(&log.file);
         let proxy = logging_to(&caching(slapd), &log.file, "ECS", ALL).start();
         let mut client = log_in(&proxy.endpoint(), &dn, "right");
@@ -93,7 +94,8 @@ mod slow {
         search(&mut client, 2);
         wait::until_true("the writer's turn", PATIENCE, || rustix::io::ioctl_fionread(&pipe).unwrap() > 32 * 1024);
         search(&mut client, 128);
-        let (full, dropped) = (proxy.process().resident_bytes(), events(&proxy, "dropped"));
+        let full = proxy.process().resident_bytes();
+        let dropped = events(&proxy, "dropped");
         assert!(dropped > 0 && full < before + 32 * MIB, "{dropped} are dropped; from {before} to {full} bytes");
         search(&mut client, 70);
         assert_eq!(events(&proxy, "dropped"), dropped + 7_000);

@@ -27,7 +27,8 @@ pub fn as_directly<T: Debug + PartialEq + Send>(
     policy: &str,
     client: impl Fn(&mut Slapd, &Endpoint) -> Vec<T> + Sync,
 ) -> Vec<T> {
-    let (mut alone, mut behind) = (Slapd::start(settings), Slapd::start(settings));
+    let mut alone = Slapd::start(settings);
+    let mut behind = Slapd::start(settings);
     let (direct, proxy) = (alone.endpoint(), proxy(&behind.endpoint(), policy));
     pool::assert_same(|| client(&mut alone, &direct), || client(&mut behind, &proxy.endpoint()))
 }

@@ -27,7 +27,9 @@ fn each_address_is_dialled_once_until_its_attempt_has_ended() {
 
 #[test]
 fn backoff_grows_to_five_seconds_and_a_connection_forgets_it() {
-    let (mut plan, mut random, mut now) = (DialPlan::default(), random(), ProcessTick(0));
+    let mut plan = DialPlan::default();
+    let mut random = random();
+    let mut now = ProcessTick(0);
     plan.learn(&found([1]), now);
     let mut waits = Vec::new();
     for _ in 0..12 {
@@ -98,7 +100,8 @@ fn what_is_no_longer_listed_is_forgotten_unless_it_is_connected() {
 
 #[test]
 fn a_member_that_calls_is_dialled_back_until_it_hangs_up() {
-    let (mut plan, mut random) = (DialPlan::default(), random());
+    let mut plan = DialPlan::default();
+    let mut random = random();
     plan.learn(&found([1]), ProcessTick(0));
     plan.due(ProcessTick(0));
     assert!(plan.called(address(2), false, ProcessTick(1)));
@@ -117,7 +120,8 @@ fn a_member_that_calls_is_dialled_back_until_it_hangs_up() {
 
 #[test]
 fn a_member_that_calls_anew_before_its_old_connection_ends_is_still_dialled_back() {
-    let (mut plan, mut random) = (DialPlan::default(), random());
+    let mut plan = DialPlan::default();
+    let mut random = random();
     assert!(plan.called(address(2), false, ProcessTick(0)));
     plan.due(ProcessTick(0));
     plan.linked(address(2), NodeId(2));
@@ -131,7 +135,8 @@ fn a_member_that_calls_anew_before_its_old_connection_ends_is_still_dialled_back
 
 #[test]
 fn a_call_ends_the_wait_for_a_listed_address_and_leaves_it_listed() {
-    let (mut plan, mut random) = (DialPlan::default(), random());
+    let mut plan = DialPlan::default();
+    let mut random = random();
     plan.learn(&found([1]), ProcessTick(0));
     plan.due(ProcessTick(0));
     plan.failed(address(1), Failure::Unreachable, ProcessTick(0), &mut random);
