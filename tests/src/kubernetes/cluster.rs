@@ -12,7 +12,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1 as core;
 use kube::api::{Api, ListParams};
 use kube::{Client, Config};
-use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+use parking_lot::{RecursiveRwLock, RecursiveRwLockReadGuard, RecursiveRwLockWriteGuard};
 use tokio::runtime::Runtime;
 
 use crate::wait::Stopwatch;
@@ -35,17 +35,17 @@ const OWN: &str = "/run/bindproxy-e2e";
 
 /// Tests that leave the cluster as it is hold this lock shared. A test that takes something away from all others holds
 /// it exclusively.
-static COMPANY: RwLock<()> = RwLock::new(());
+static COMPANY: RecursiveRwLock<()> = RecursiveRwLock::new(());
 
 /// While it is held, nobody takes the operator, the API server, a node or the network away.
-pub struct Shared(#[expect(dead_code, reason = "held")] (RwLockReadGuard<'static, ()>, File));
+pub struct Shared(#[expect(dead_code, reason = "held")] (RecursiveRwLockReadGuard<'static, ()>, File));
 
 /// While it is held, no other test is running.
-pub struct Alone(#[expect(dead_code, reason = "held")] (RwLockWriteGuard<'static, ()>, File));
+pub struct Alone(#[expect(dead_code, reason = "held")] (RecursiveRwLockWriteGuard<'static, ()>, File));
 
 /// Waits until no test is [`alone`]. One thread may hold it several times.
 pub fn shared() -> Shared {
-    let here = COMPANY.read_recursive();
+    let here = COMPANY.read();
     let everywhere = company();
     everywhere.lock_shared().expect("a lock on a file of our own");
     Shared((here, everywhere))
