@@ -101,6 +101,11 @@ fn a_member_may_join_by_copying_from_one_that_ends() {
 }
 
 #[test]
+fn a_member_that_finds_only_one_that_is_leaving_copies_from_it() {
+    run(20_270_101_602_050, None).unwrap();
+}
+
+#[test]
 fn a_pause_that_breaks_no_link_triggers_no_anti_entropy() {
     run(20_261_227_014_683, None).unwrap();
 }

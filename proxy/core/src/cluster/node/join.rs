@@ -82,16 +82,25 @@ impl Node {
             JoinStage::Searching => {
                 let serving = self.members.iter().find_map(|member| member.owner_channel(&keys));
                 if let Some(link) = serving {
-                    self.joining.stage = JoinStage::Snapshot(link);
-                    return self.send(step, vec![link], Message::SnapshotRequest { cursor: 0 });
+                    return self.request_snapshot(step, link);
                 }
-                // No connected member has anything to give either: this is the first start of a cluster.
                 let met = self.members.dialled_links().len();
                 let nobody = !self
                     .members
                     .iter()
                     .any(|member| member.phase == MemberPhase::Joined && members::share_a_key(&keys, &member.keys));
-                nobody && self.joining.others.is_some_and(|others| met >= others)
+                let is_first_to_serve = nobody && self.joining.others.is_some_and(|others| met >= others);
+                // One of two pods crashes, and the other is told to stop while the first comes back. All that the cluster
+                // knows is then at a member that is leaving. Without such a member, this is the cluster's first start.
+                let last_holder = self
+                    .members
+                    .iter()
+                    .filter(|member| member.phase == MemberPhase::Leaving)
+                    .find_map(|member| member.channel(&keys));
+                if is_first_to_serve && let Some(link) = last_holder {
+                    return self.request_snapshot(step, link);
+                }
+                is_first_to_serve
             }
             JoinStage::Complete { from } => {
                 let second =
@@ -115,6 +124,11 @@ impl Node {
         if self.beat.since(Beat::default()) >= JOIN_TIMEOUT_BEATS {
             self.join(step, false);
         }
+    }
+
+    fn request_snapshot<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId) {
+        self.joining.stage = JoinStage::Snapshot(link);
+        self.send(step, vec![link], Message::SnapshotRequest { cursor: 0 });
     }
 
     fn join<S>(&mut self, step: &mut NodeStep<'_, S>, complete: bool) {

@@ -24,6 +24,21 @@ fn a_joiner_has_everything_before_it_serves() {
 }
 
 #[test]
+fn a_joiner_copies_from_a_member_that_is_leaving_if_no_other_is_there() {
+    let mut network = Network::of(1);
+    network.fails(0, "cn=alice", "old");
+    network.handle(0, NodeEvent::Leave);
+    let late = network.add("corp-1", 0);
+    network.connect(late, 0);
+    network.connect(0, late);
+    network.handle(late, NodeEvent::Discovered { others: 1 });
+    assert_eq!(network.pods[late].joined, None);
+    network.run();
+    assert_eq!(network.pods[late].joined, Some(true));
+    assert!(network.refuses(late, "cn=alice", "old"));
+}
+
+#[test]
 fn a_large_store_is_sent_to_a_joiner_once() {
     let mut network = Network::of(2);
     for number in 0..6_000 {
