@@ -30,9 +30,11 @@ fn status_offenders_explain_and_flush_work_by_kubectl_exec() {
         let offenders = exec(namespace, &["offenders"]);
         assert!(offenders.lines().count() >= 2, "{offenders}");
         let explained = exec(namespace, &["explain", &user]);
-        for word in ["corp-0", "corp-1"] {
-            assert!(explained.contains(word), "{word} in\n{explained}");
-        }
+        assert!(explained.contains("2 members answered, and all know the same."), "{explained}");
+        let views: Value = serde_json::from_str(&exec(namespace, &["explain", &user, "-o", "json"])).expect("JSON");
+        let mut members: Vec<_> = views["nodes"].as_array().unwrap().iter().map(|view| view["node"].as_str()).collect();
+        members.sort_unstable();
+        assert_eq!(members, [Some("corp-0"), Some("corp-1")]);
 
         let flushed = exec(namespace, &["flush", &user]);
         println!("{status}\n{offenders}\n{explained}\n{flushed}");
