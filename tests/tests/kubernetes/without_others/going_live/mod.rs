@@ -132,7 +132,8 @@ impl Guide<'_> {
         desk.run("cat >corp.yaml");
         desk.apply();
         self.settle();
-        desk.compare("mail check");
+        // The page shows what this release prints, so the output is compared after the update.
+        desk.shell(&desk.page.with_own_names("kubectl bindproxy -n mail check"));
         let _tunnel = desk.tunnel("service/corp ");
         desk.compare("ldapwhoami");
     }
