@@ -55,11 +55,11 @@ impl Bench {
             seen: "--baseline compares".to_owned(),
         };
         if baseline.is_some() {
-            // Timers add a few percent to single runs, so each of ours is compared with the median of the baseline's.
-            let usual = median(&theirs);
+            // A disturbed run only adds instructions. Beside such a run of the baseline, any of ours would look good.
+            let (fewest, _) = extremes(&theirs);
             figure.what = "instructions / baseline".to_owned();
             figure.target = target;
-            figure.samples = ours.iter().map(|count| count / usual).collect();
+            figure.samples = ours.iter().map(|count| count / fewest).collect();
             figure.seen = format!("{} / {}", with_range(&ours), with_range(&theirs));
         }
         self.figures.push(figure);
