@@ -12,6 +12,7 @@ use super::rounds::{FRONT, Subject};
 use super::running::Running;
 use super::systems::{self, Behind};
 use super::works::{Bench, cpu_of};
+use super::yard::Yard;
 use crate::canned::BindAnswer;
 
 const WITHOUT: &str = "without";
@@ -21,10 +22,10 @@ const CPU: (&str, Unit) = ("CPU us", Unit::CpuTime);
 impl Bench {
     /// `baseline` is a program that has no access log.
     pub fn access_log(&mut self, baseline: Option<&Path>) -> Result<()> {
-        let directory = systems::canned(&self.yard, "directory", 1, false, BindAnswer::Accept)?;
+        let directory = canned(&self.yard)?;
         self.cpu_of_access_log(&directory)?;
         self.lost_events(&directory)?;
-        self.instructions_without_access_log(&directory, baseline)
+        self.instructions_without_access_log(baseline)
     }
 
     fn cpu_of_access_log(&mut self, directory: &Running) -> Result<()> {
@@ -68,11 +69,11 @@ impl Bench {
         Ok(())
     }
 
-    fn instructions_without_access_log(&mut self, directory: &Running, baseline: Option<&Path>) -> Result<()> {
-        for mode in ["login", "search"] {
+    fn instructions_without_access_log(&mut self, baseline: Option<&Path>) -> Result<()> {
+        for (mode, decision) in [("login", Some("upstream")), ("search", None)] {
             let load = format!("--mode {mode}");
             let operation =
-                Operation { behind: behind(directory), members: 1, sections: "", prepare: |_| Ok(()), load: &load };
+                Operation { directory: canned, members: 1, sections: "", prepare: |_| Ok(()), load: &load, decision };
             self.compare_instructions(&format!("unlogged {mode}"), &operation, baseline, Target::AtMost(1.01))?;
         }
         Ok(())
@@ -87,6 +88,10 @@ impl Bench {
     fn events_file(&self, format: &str) -> PathBuf {
         self.yard.file(&format!("{format}.json"))
     }
+}
+
+fn canned(yard: &Yard) -> Result<Running> {
+    systems::canned(yard, "directory", 1, false, BindAnswer::Accept)
 }
 
 fn behind(directory: &Running) -> Behind {

@@ -9,10 +9,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use bindproxy_testkit::forwarder::Forwarder;
 use bindproxy_testkit::ldap::Endpoint;
-use bindproxy_testkit::{request, scrape};
+use bindproxy_testkit::request;
 
 use super::figure::{Figure, Target, median};
 use super::logins::{log_in, on_schedule};
+use super::metrics::{metric, wait_until_ready};
 use super::running::Running;
 use super::slow_binds::SlowBinds;
 use super::systems::{self, Behind, ROOT_DN, ROOT_PASSWORD, account};
@@ -30,7 +31,6 @@ const ALLOWED_WAIT_MILLISECONDS: f64 = 150.0;
 const NOISE_MILLISECONDS: f64 = 10.0;
 /// At a server that is far away, a proxy needs this long after its survey to log the reader account in ahead.
 const WARM_UP: Duration = Duration::from_millis(1_500);
-const START_DEADLINE: Duration = Duration::from_secs(30);
 
 const SOFT_LOCKOUT: &str = "softLockout: {reserve: 2}";
 const WRITTEN_POLICY: &str = "lockoutPolicy: {maxFailures: 5, windowSeconds: 0, lockoutSeconds: 1800}";
@@ -191,22 +191,4 @@ fn cluster(yard: &Yard, network: &Forwarder, more: &str) -> Result<[Running; 3]>
     wait_until_ready(&members)?;
     sleep(WARM_UP);
     Ok(members)
-}
-
-/// Waits until the members know each other and the directory's policy.
-pub(super) fn wait_until_ready(members: &[Running]) -> Result<()> {
-    let is_ready = |member: &Running| {
-        let peers = metric(member, "bindproxy_cluster_peers", &[("state", "alive")]).unwrap_or(0.0);
-        peers + 1.0 >= members.len() as f64 && metric(member, "bindproxy_lockout_safe", &[]) == Some(1.0)
-    };
-    let began = Instant::now();
-    while !members.iter().all(is_ready) {
-        ensure!(began.elapsed() < START_DEADLINE, "the proxies do not protect the accounts");
-        sleep(Duration::from_millis(100));
-    }
-    Ok(())
-}
-
-pub(super) fn metric(proxy: &Running, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
-    scrape::sum(&scrape::get(proxy.admin?, "/metrics")?.1, name, labels)
 }

@@ -67,7 +67,7 @@ impl Figure {
             .filter_map(|round| Some(of(round.get(ours)?) / of(round.get(theirs)?)))
             .filter(|ratio| ratio.is_finite())
             .collect();
-        let least = |system: &str| number(values(system).into_iter().fold(f64::INFINITY, f64::min));
+        let least = |system: &str| number(extremes(&values(system)).0);
         let mut seen = format!("{} / {}", number(median(&values(ours))), number(median(&values(theirs))));
         // The least disturbed window is the best guess at what a thing costs on a quiet machine.
         if unit == Unit::CpuTime {

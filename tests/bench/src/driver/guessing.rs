@@ -11,9 +11,9 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use bindproxy_testkit::ldap::Endpoint;
 
-use super::busy_accounts::{metric, wait_until_ready};
 use super::figure::{Figure, Target, Unit};
 use super::instructions::Operation;
+use super::metrics::{binds, other_binds, wait_until_ready};
 use super::rounds::{FRONT, Subject};
 use super::running::Running;
 use super::systems::{self, Behind, account};
@@ -32,20 +32,20 @@ const STOPPED_BINDS: usize = 10_000;
 impl Bench {
     /// `baseline` is a program that has no limit on guessing.
     pub fn guessing(&mut self, baseline: Option<&Path>) -> Result<()> {
-        let slapd = systems::slapd_with_lockout(&self.yard, "ldap")?;
-        let behind = Behind { address: slapd.address, tls: false };
         let sections = format!("{}\nsoftLockout: {{}}", systems::reader_account(&self.yard)?);
-        // This comes first, while no account has failures. The short run has the first login of each of the 100 accounts,
-        // so the difference has only usual ones.
+        // The warm-up has the first login of each of the 100 accounts, so only usual ones are counted.
         let login = Operation {
-            behind,
+            directory: |yard| systems::slapd_with_lockout(yard, "ldap"),
             members: 1,
             sections: &sections,
             prepare: wait_until_ready,
             load: "--mode login --users 100",
+            decision: Some("upstream"),
         };
         self.compare_instructions("soft lockout login", &login, baseline, Target::AtMost(1.02))?;
 
+        let slapd = systems::slapd_with_lockout(&self.yard, "ldap")?;
+        let behind = Behind { address: slapd.address, tls: false };
         self.cpu_of_stopped_binds(&slapd, behind, &sections)?;
         let alone = systems::bindproxy_with(&self.yard, STOPPED, false, behind, &sections)?;
         self.reads_for_stopped_binds("1 proxy", &[alone], CONNECTIONS)?;
@@ -123,15 +123,4 @@ fn stop(proxy: &Running, user: usize) -> Result<()> {
     }
     ensure!(binds(proxy, "source_stopped")? > before, "{} has not stopped the guesses at {name}", proxy.name);
     Ok(())
-}
-
-fn binds(proxy: &Running, decision: &str) -> Result<f64> {
-    metric(proxy, "bindproxy_binds_total", &[("decision", decision)])
-        .with_context(|| format!("{} does not count binds as {decision}", proxy.name))
-}
-
-/// Returns the number of binds with any other decision than this one.
-fn other_binds(proxy: &Running, decision: &str) -> Result<f64> {
-    let all = metric(proxy, "bindproxy_binds_total", &[]).context("no metric of binds")?;
-    Ok(all - binds(proxy, decision)?)
 }

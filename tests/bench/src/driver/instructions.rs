@@ -8,9 +8,11 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use super::figure::{Figure, Target, extremes, median};
+use super::metrics::binds;
 use super::running::Running;
 use super::systems::{self, Behind};
 use super::works::Bench;
+use super::yard::Yard;
 
 /// The first operations fill tables and open connections, and are not counted.
 const WARM_UP: u32 = 500;
@@ -19,7 +21,9 @@ const OPERATIONS_A_SECOND: f64 = 5_000.0;
 
 /// An operation, and the proxy that does it.
 pub(super) struct Operation<'a> {
-    pub(super) behind: Behind,
+    /// Starts the directory, anew for each run. A shared one would count a failure for each run with a wrong password,
+    /// and from the fourth on the soft lockout would hold that password back, so that it never got into the cache.
+    pub(super) directory: fn(&Yard) -> Result<Running>,
     /// The instructions of all are added up, and the first gets the load. One has no cluster.
     pub(super) members: usize,
     /// Further sections of the proxy's configuration.
@@ -28,6 +32,8 @@ pub(super) struct Operation<'a> {
     pub(super) prepare: fn(&[Running]) -> Result<()>,
     /// Arguments of the load generator.
     pub(super) load: &'a str,
+    /// For a bind, the `decision` that `bindproxy_binds_total` must show for each one that is counted.
+    pub(super) decision: Option<&'a str>,
 }
 
 impl Bench {
@@ -42,9 +48,9 @@ impl Bench {
         let mut ours = Vec::new();
         let mut theirs = Vec::new();
         for _ in 0..self.rounds {
-            ours.push(self.instructions(&systems::program(&self.yard), operation)?);
+            ours.push(self.instructions(work, &systems::program(&self.yard), operation)?);
             if let Some(baseline) = baseline {
-                theirs.push(self.instructions(baseline, operation)?);
+                theirs.push(self.instructions(&format!("{work} baseline"), baseline, operation)?);
             }
         }
         let mut figure = Figure {
@@ -55,31 +61,43 @@ impl Bench {
             seen: "--baseline compares".to_owned(),
         };
         if baseline.is_some() {
-            // A disturbed run only adds instructions. Beside such a run of the baseline, any of ours would look good.
-            let (fewest, _) = extremes(&theirs);
+            let usual = median(&theirs);
             figure.what = "instructions / baseline".to_owned();
             figure.target = target;
-            figure.samples = ours.iter().map(|count| count / fewest).collect();
+            figure.samples = ours.iter().map(|count| count / usual).collect();
             figure.seen = format!("{} / {}", with_range(&ours), with_range(&theirs));
         }
         self.figures.push(figure);
         Ok(())
     }
 
-    /// Returns the instructions of one operation.
-    fn instructions(&self, program: &Path, operation: &Operation<'_>) -> Result<f64> {
-        let Operation { behind, members, sections, prepare, load } = *operation;
-        let counts: Vec<_> = (0..members).map(|number| self.yard.file(&format!("callgrind-{number}.out"))).collect();
+    /// Returns the instructions of one operation. The profiles stay in the yard, in files that begin with `name`.
+    fn instructions(&self, name: &str, program: &Path, operation: &Operation<'_>) -> Result<f64> {
+        let Operation { directory, members, sections, prepare, load, decision } = *operation;
+        let directory = directory(&self.yard)?;
+        let behind = Behind { address: directory.address, tls: false };
+        let stem = name.replace(' ', "-");
+        // A proxy that is killed writes no profile, and that of the run before must not pass for its own.
+        let counts = (0..members).map(|number| self.yard.write(&format!("{stem}-{number}.callgrind"), ""));
+        let counts = counts.collect::<Result<Vec<_>>>()?;
         let proxies = systems::under_callgrind(&self.yard, program, behind, sections, &counts)?;
         prepare(&proxies)?;
         let run = |operations: u32| self.load_once(&proxies[0], &format!("{load} --conns 1 --operations {operations}"));
         let operations = (self.secs * OPERATIONS_A_SECOND).ceil() as u32;
         run(WARM_UP)?;
+        let before = match decision {
+            Some(decision) => binds(&proxies[0], decision)?,
+            None => 0.0,
+        };
         proxies.iter().try_for_each(|proxy| switch_counting(proxy, "on"))?;
         run(operations)?;
         proxies.iter().try_for_each(|proxy| switch_counting(proxy, "off"))?;
+        if let Some(decision) = decision {
+            let decided = binds(&proxies[0], decision)? - before;
+            ensure!(decided == f64::from(operations), "{name}: {decided} of {operations} binds were {decision}");
+        }
         drop(proxies);
-        let total: f64 = counts.iter().map(|file| take_count(file)).sum::<Result<_>>()?;
+        let total: f64 = counts.iter().map(|file| read_count(file)).sum::<Result<_>>()?;
         Ok(total / f64::from(operations))
     }
 }
@@ -97,8 +115,7 @@ fn switch_counting(proxy: &Running, position: &str) -> Result<()> {
     Ok(())
 }
 
-fn take_count(file: &Path) -> Result<f64> {
+fn read_count(file: &Path) -> Result<f64> {
     let text = fs::read_to_string(file).context("callgrind's counts")?;
-    fs::remove_file(file)?;
     Ok(text.lines().find_map(|line| line.strip_prefix("totals: ")).context("no totals")?.trim().parse()?)
 }

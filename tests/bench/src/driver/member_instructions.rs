@@ -4,25 +4,24 @@ use std::path::Path;
 
 use anyhow::Result;
 
-use super::busy_accounts::wait_until_ready;
 use super::figure::Target;
 use super::instructions::Operation;
-use super::systems::{self, Behind};
+use super::metrics::wait_until_ready;
+use super::systems;
 use super::works::Bench;
 
 impl Bench {
     pub fn member_instructions(&mut self, baseline: Option<&Path>) -> Result<()> {
-        let slapd = systems::slapd_with_lockout(&self.yard, "ldap")?;
-        let behind = Behind { address: slapd.address, tls: false };
         let sections = format!("{}\nsoftLockout: {{}}", systems::reader_account(&self.yard)?);
         let login = Operation {
-            behind,
+            directory: |yard| systems::slapd_with_lockout(yard, "ldap"),
             members: 3,
             sections: &sections,
             prepare: wait_until_ready,
             load: "--mode login --users 100",
+            decision: Some("upstream"),
         };
-        let refusal = Operation { load: "--mode bad-bind", ..login };
+        let refusal = Operation { load: "--mode bad-bind", decision: Some("cache_rejected"), ..login };
         self.compare_instructions("login at 3 members", &login, baseline, Target::AtMost(1.02))?;
         self.compare_instructions("refusal at 3 members", &refusal, baseline, Target::AtMost(1.02))
     }

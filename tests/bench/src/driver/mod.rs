@@ -13,6 +13,7 @@ mod guessing;
 mod instructions;
 mod logins;
 mod member_instructions;
+mod metrics;
 mod neighbours;
 mod relay;
 pub mod rounds;
