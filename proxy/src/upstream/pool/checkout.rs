@@ -43,6 +43,9 @@ enum Granted {
 
 impl Pool {
     /// Checks out a connection to `target`. Waits up to `queue_timeout` while all are in use, and then for the server.
+    ///
+    /// Every login allocates this future, and the allocator wipes it afterwards. Most logins find an idle connection, so
+    /// connecting and queueing are boxed: otherwise each would pay for the memory of a DNS lookup and a handshake.
     pub(super) async fn checkout_at(
         &self,
         target: &Arc<Target>,
@@ -68,12 +71,12 @@ impl Pool {
             let granted = match target.state.capacity.permits.try_take() {
                 Some(permit) => Granted::Permit(permit),
                 None if self.close_one_idle(&target.name) => continue,
-                None => self.wait(target, queue_timeout.min(left())).await?,
+                None => Box::pin(self.wait(target, queue_timeout.min(left()))).await?,
             };
             match granted {
                 Granted::Permit(permit) => {
                     let options = ConnectOptions { needs_probe: silent.is_some(), ..need.connect_options() };
-                    break self.open(target, permit, options, timeouts).await?;
+                    break Box::pin(self.open(target, permit, options, timeouts)).await?;
                 }
                 // Closing it makes room for a new one.
                 Granted::Connection(_) if matches!(need, Need::SecondTry(_) | Need::Unused | Need::Dedicated(_)) => {}
@@ -215,7 +218,7 @@ impl Pool {
         if need.is_met_by(&connection) {
             return Some(connection);
         }
-        match connection.become_anonymous(limit).await {
+        match Box::pin(connection.become_anonymous(limit)).await {
             Ok(true) => Some(connection),
             Ok(false) => {
                 tracing::debug!(upstream = %connection.target.name, "the directory refuses an anonymous bind");
@@ -249,5 +252,25 @@ impl Drop for Claim<'_> {
         if let Some(connection) = self.take() {
             self.pool.take_back(connection);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn size_of_result<A, R>(_: impl FnOnce(A) -> R) -> usize {
+        size_of::<R>()
+    }
+
+    #[test]
+    fn a_checkout_does_not_carry_the_memory_for_opening_a_connection() {
+        let checkout = size_of_result(|(pool, target, need, timeouts)| {
+            Pool::checkout_at(pool, target, need, None, Duration::ZERO, timeouts)
+        });
+        let opening = size_of_result(|(pool, target, permit, options, timeouts)| {
+            Pool::open(pool, target, permit, options, timeouts)
+        });
+        assert!(checkout < opening, "a checkout takes {checkout} bytes, and opening {opening}");
     }
 }
