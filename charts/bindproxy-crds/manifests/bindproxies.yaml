@@ -118,7 +118,7 @@ spec:
                     type: integer
                   operations:
                     description: |-
-                      The access log: the operations of which each makes an event. Logins are binds, except simple binds with result 49,
+                      The access log: each operation of these kinds makes an event. Logins are binds, except simple binds with result 49,
                       which are summed up. Writes are add, modify, delete, rename and password changes. Searches include compares.
                       Default: none.
                     items:
@@ -2096,7 +2096,7 @@ spec:
                     description: |-
                       A pod that has never reached a directory server is not ready if another pod reaches one, so a rollout with a
                       wrong CA stops at its first pod. And running pods take a change of their servers only when one of them answers.
-                      A change replaces the pods.
+                      Turning this on or off replaces the pods.
                     type: boolean
                   type:
                     default: RollingUpdate
@@ -2420,8 +2420,9 @@ spec:
                   reserve:
                     default: 2
                     description: |-
-                      How many failed binds before a lockout are left to those that come another way. It shrinks, to 1 at least, if it
-                      would leave fewer than two attempts. A flush, a new password or the end of the lock time gives one more attempt.
+                      How many failed binds the proxy leaves for logins that bypass it, such as those by Kerberos. If the directory locks
+                      at 5 and this is 2, the proxy uses 3. The reserve shrinks, but not below 1, if the proxy would have fewer than two
+                      attempts. A flush, a new password or the end of the lock time gives one more attempt.
                     format: int32
                     maximum: 999999
                     minimum: 1

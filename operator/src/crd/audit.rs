@@ -22,7 +22,7 @@ pub struct Audit {
     #[serde(default = "interval_seconds")]
     #[schemars(range(min = 1, max = 86_400))]
     pub interval_seconds: i32,
-    /// The access log: the operations of which each makes an event. Logins are binds, except simple binds with result 49,
+    /// The access log: each operation of these kinds makes an event. Logins are binds, except simple binds with result 49,
     /// which are summed up. Writes are add, modify, delete, rename and password changes. Searches include compares.
     /// Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

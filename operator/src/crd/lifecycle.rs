@@ -93,7 +93,7 @@ pub struct Rollout {
     pub min_ready_seconds: i32,
     /// A pod that has never reached a directory server is not ready if another pod reaches one, so a rollout with a
     /// wrong CA stops at its first pod. And running pods take a change of their servers only when one of them answers.
-    /// A change replaces the pods.
+    /// Turning this on or off replaces the pods.
     pub require_directory: bool,
 }
 

@@ -20,7 +20,7 @@ pub struct Audit {
     #[serde(default = "interval")]
     #[schemars(range(min = 1))]
     pub interval_seconds: Seconds,
-    /// The access log: the operations of which each makes an event. Default: none.
+    /// The access log: each operation of these kinds makes an event. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub operations: Vec<AuditOperation>,
 }

@@ -46,7 +46,8 @@ pub struct Discovery {
     /// A name whose SRV records are the members (RFC 2782), as in `_peers._tcp.corp-peers.mail.svc.cluster.local`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub srv: Option<String>,
-    /// All members, each as `HOST:PORT`. Every member can use the same list.
+    /// Members, or Services that lead to them, each as `HOST:PORT`. Those that answer introduce the others. Every member
+    /// can use the same list.
     #[serde(rename = "static", skip_serializing_if = "Option::is_none")]
     pub addresses: Option<Vec<String>>,
 }

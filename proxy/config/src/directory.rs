@@ -79,8 +79,9 @@ impl Default for People {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct SoftLockout {
-    /// How many failed binds before a lockout are left to those that come another way. It shrinks, to 1 at least, if it
-    /// would leave fewer than two attempts. A flush, a new password or the end of the lock time gives one more attempt.
+    /// How many failed binds the proxy leaves for logins that bypass it, such as those by Kerberos. If the directory locks
+    /// at 5 and this is 2, the proxy uses 3. The reserve shrinks, but not below 1, if the proxy would have fewer than two
+    /// attempts. A flush, a new password or the end of the lock time gives one more attempt.
     #[schemars(range(min = 1))]
     pub reserve: u32,
     /// How many more passwords may be tried for an account once the directory would have locked it. At half of the number,
