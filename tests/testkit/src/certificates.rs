@@ -45,8 +45,7 @@ impl Signer {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         params.distinguished_name.push(DnType::CommonName, name);
-        let key = KeyPair::generate().expect("generate a key");
-        Self(CertifiedIssuer::self_signed(params, key).expect("sign the authority's certificate"))
+        Self(CertifiedIssuer::self_signed(params, p256_key()).expect("sign the authority's certificate"))
     }
 
     pub fn pem(&self) -> String {
@@ -55,13 +54,18 @@ impl Signer {
 
     /// Signs a certificate with a new key.
     pub fn sign(&self, params: &CertificateParams) -> Pair {
-        self.sign_key(params, &KeyPair::generate().expect("generate a key"))
+        self.sign_key(params, &p256_key())
     }
 
     fn sign_key(&self, params: &CertificateParams, key: &KeyPair) -> Pair {
         let certificate = params.signed_by(key, &self.0).expect("sign a certificate");
         Pair { certificate: certificate.pem(), key: key.serialize_pem() }
     }
+}
+
+/// rcgen's default is P-384. OpenSSL 3.0 is very slow with that, so the benchmarks would flatter the proxy beside haproxy.
+fn p256_key() -> KeyPair {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("generate a key")
 }
 
 impl Pair {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_codec::{element, frame, op, result};
+use rustls::crypto::aws_lc_rs::{self, kx_group};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
@@ -146,8 +147,10 @@ impl Endpoint {
         for certificate in CertificateDer::pem_file_iter(ca_file).expect("read the authority's file") {
             roots.add(certificate.expect("PEM")).expect("a usable authority");
         }
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let builder = ClientConfig::builder_with_provider(provider)
+        let mut provider = aws_lc_rs::default_provider();
+        // By default, slapd would get a key share for the slow P-384, and direct logins would look worse than they are.
+        provider.kx_groups = vec![kx_group::X25519MLKEM768, kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
+        let builder = ClientConfig::builder_with_provider(Arc::new(provider))
             .with_safe_default_protocol_versions()
             .expect("the provider has the default versions")
             .with_root_certificates(roots);
