@@ -42,7 +42,7 @@ impl Drop for CachedDns {
 }
 
 #[test]
-#[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
+#[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
 fn a_healthy_rollout_gives_no_warning_and_passes_the_check() {
     let own = cluster().own();
     alone_with_namespace("cached-dns", |namespace| {
