@@ -8,8 +8,9 @@ use super::far_site::{Login, Site, Way};
 use super::figure::{Figure, Target, percentile};
 use super::works::Bench;
 
-const ROUND_TRIP: Duration = Duration::from_millis(40);
-const LOGINS_PER_SECOND: usize = 300;
+const MONDAY: Load = Load { round_trip: Duration::from_millis(40), logins_per_second: 300 };
+/// As many logins per round trip as [`MONDAY`], so they open as many connections, but over twice the time.
+const HALF_SPEED: Load = Load { round_trip: Duration::from_millis(80), logins_per_second: 150 };
 const MORNING_SECONDS: usize = 10;
 /// A login that finds no open connection needs two round trips to connect, and one each for the service account's
 /// bind, the read, and its own bind. It may also wait for one bind of the service account, which shows that the
@@ -18,6 +19,12 @@ const MAX_ROUND_TRIPS: f64 = 6.0;
 /// TCP, TLS, and the bind.
 const DIRECT_ROUND_TRIPS: f64 = 3.0;
 const BUSY: u32 = 51;
+
+#[derive(Clone, Copy)]
+struct Load {
+    round_trip: Duration,
+    logins_per_second: usize,
+}
 
 /// The logins of one rush.
 struct Rush {
@@ -28,38 +35,40 @@ struct Rush {
 
 impl Bench {
     pub fn monday(&mut self) -> Result<()> {
-        let direct = Rush::at(&Site::start(&self.yard, Way::Directly, ROUND_TRIP)?, MORNING_SECONDS)?;
+        let direct = self.rush(Way::Directly, MONDAY, MORNING_SECONDS)?;
         self.report_rush("Monday", Way::Directly, &direct, Target::Shown);
-        // Measured, because the simulated link and the processing on both sides add to the configured delay.
-        let round_trip = direct.percentile(50) / DIRECT_ROUND_TRIPS;
         for (way, target) in [
             // More than 1% of the logins open a connection, which takes as long as a direct login.
             (Way::Defaults, Target::about_at_most(direct.percentile(99))),
-            (Way::SoftLockout, Target::AtMost(MAX_ROUND_TRIPS * round_trip)),
+            (Way::SoftLockout, Target::AtMost(MAX_ROUND_TRIPS * direct.round_trip())),
         ] {
-            let site = Site::start(&self.yard, way, ROUND_TRIP)?;
-            site.wait_until_prepared()?;
-            self.report_rush("Monday", way, &Rush::at(&site, MORNING_SECONDS)?, target);
+            self.report_rush("Monday", way, &self.rush(way, MONDAY, MORNING_SECONDS)?, target);
         }
-        self.start_of_rush(round_trip)?;
+        // A profile shows two cores about 90% busy while the pool grows, and the clients, the simulated link, and
+        // OpenLDAP use two thirds of that. So this figure includes waiting for a core, which varies with the host.
+        self.start_of_rush(MONDAY, &direct, Target::about_at_most(MAX_ROUND_TRIPS))?;
+        // At half the speed, nothing waits long for a core, so this figure needs no allowance for noise.
+        self.start_of_rush(HALF_SPEED, &self.rush(Way::Directly, HALF_SPEED, 1)?, Target::AtMost(MAX_ROUND_TRIPS))?;
         // Policy discovery has not finished, and no spare connection is open yet.
-        let rush = Rush::at(&Site::start(&self.yard, Way::SoftLockout, ROUND_TRIP)?, 1)?;
+        let rush = Rush::at(&Site::start(&self.yard, Way::SoftLockout, MONDAY.round_trip)?, MONDAY, 1)?;
         self.report_rush("first second after a start", Way::SoftLockout, &rush, Target::Shown);
         Ok(())
     }
 
     /// The slowest logins come at the start of a rush, before the pool has grown. So each round has a new proxy.
-    fn start_of_rush(&mut self, round_trip_milliseconds: f64) -> Result<()> {
-        let slowest = |_| {
-            let site = Site::start(&self.yard, Way::SoftLockout, ROUND_TRIP)?;
-            site.wait_until_prepared()?;
-            Ok(Rush::at(&site, 1)?.percentile(100) / round_trip_milliseconds)
-        };
+    fn start_of_rush(&mut self, load: Load, direct: &Rush, target: Target) -> Result<()> {
+        let slowest = |_| Ok(self.rush(Way::SoftLockout, load, 1)?.percentile(100) / direct.round_trip());
         let samples = (0..self.rounds).map(slowest).collect::<Result<_>>()?;
-        let what = "slowest login, round trips, SoftLockout";
-        let figure = Figure::of_rounds("start of a rush", what, Target::AtMost(MAX_ROUND_TRIPS), samples);
-        self.figures.push(Figure { seen: format!("a round trip takes {round_trip_milliseconds:.1} ms"), ..figure });
+        let work = format!("start of a rush, {} logins/s", load.logins_per_second);
+        let figure = Figure::of_rounds(&work, "slowest login, round trips, SoftLockout", target, samples);
+        self.figures.push(Figure { seen: format!("a round trip takes {:.1} ms", direct.round_trip()), ..figure });
         Ok(())
+    }
+
+    fn rush(&self, way: Way, load: Load, seconds: usize) -> Result<Rush> {
+        let site = Site::start(&self.yard, way, load.round_trip)?;
+        site.wait_until_prepared()?;
+        Rush::at(&site, load, seconds)
     }
 
     fn report_rush(&mut self, work: &str, way: Way, rush: &Rush, target: Target) {
@@ -71,15 +80,21 @@ impl Bench {
 }
 
 impl Rush {
-    fn at(site: &Site, seconds: usize) -> Result<Self> {
-        let due = |user: usize| Duration::from_secs_f64(user as f64 / LOGINS_PER_SECOND as f64);
+    fn at(site: &Site, load: Load, seconds: usize) -> Result<Self> {
+        let due = |user: usize| Duration::from_secs_f64(user as f64 / load.logins_per_second as f64);
         let login = |user| Login { due: due(user), user, is_right: true };
-        let logins: Vec<_> = (0..seconds * LOGINS_PER_SECOND).map(login).collect();
+        let logins: Vec<_> = (0..seconds * load.logins_per_second).map(login).collect();
         let ends = site.play(&logins)?.into_iter().collect::<Result<Vec<_>, _>>()?;
         ensure!(ends.iter().all(|(code, _)| [0, BUSY].contains(code)), "a correct password was rejected");
         let mut milliseconds: Vec<_> = ends.iter().map(|(_, taken)| taken.as_secs_f64() * 1e3).collect();
         milliseconds.sort_by(f64::total_cmp);
         Ok(Self { milliseconds, busy: ends.iter().filter(|(code, _)| *code == BUSY).count() })
+    }
+
+    /// Returns the milliseconds of a round trip, if these logins used no proxy. The simulated link and the processing on
+    /// both sides add to the configured delay.
+    fn round_trip(&self) -> f64 {
+        self.percentile(50) / DIRECT_ROUND_TRIPS
     }
 
     fn percentile(&self, percent: usize) -> f64 {
