@@ -8,6 +8,7 @@ use super::running::Running;
 use super::systems::{self, Behind};
 use super::works::{Bench, cpu_of};
 use crate::canned::BindAnswer;
+use crate::process;
 
 const WITHOUT: &str = "without";
 const QUIET: &str = "no spray";
@@ -59,9 +60,10 @@ impl Bench {
                 self.guess(proxy, binds.max(1), names_per_password)?;
             }
         }
-        let [without, with] = [without, with].map(|proxy| proxy.resident_kb() as f64 / 1024.0);
-        let seen = format!("RSS {} and {} MiB after {binds} random passwords", number(with), number(without));
-        self.figures.push(Figure::single("spraying", "more RSS, MiB", Target::AtMost(4.0), with - without, seen));
+        // The first proxy releases up to 3 MB while the second is under load, so only their peaks are comparable.
+        let [without, with] = [without, with].map(|proxy| process::peak_resident_kb(&proxy.pids()) as f64 / 1024.0);
+        let seen = format!("{} and {} MiB with {binds} random passwords", number(with), number(without));
+        self.figures.push(Figure::single("spraying", "more peak RSS, MiB", Target::AtMost(4.0), with - without, seen));
         Ok(())
     }
 
