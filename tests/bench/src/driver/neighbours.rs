@@ -8,7 +8,7 @@ use bindproxy_testkit::probes::{self, FAILURE_THRESHOLD};
 use bindproxy_testkit::request::{self, Scope};
 use bindproxy_testkit::wait::Stopwatch;
 
-use super::figure::{Figure, Target};
+use super::figure::{Figure, Target, percentile};
 use super::systems::{self, Behind};
 use super::works::{Bench, SETTLE};
 
@@ -43,17 +43,22 @@ impl Bench {
     fn beside_a_client_that_does_not_read(&mut self, behind: Behind) -> Result<()> {
         let sharing = "upstreamPolicy: {sharing: {mode: SameCredentials, connections: 2, afterMilliseconds: 0}}";
         let proxy = systems::bindproxy_with_workers(&self.yard, "bindproxy", 1, behind, sharing)?;
-        let front = Endpoint::tcp(proxy.address);
-        // All users are 4 MB, so these are about 50 MB.
-        let everybody = request::search(PEOPLE, Scope::One, &request::present("uid"), &[], 0);
-        let greedy: Vec<u8> = (100..112).flat_map(|id| request::message(id, &everybody)).collect();
-        self.sample("p99 beside a client that does not read / alone", 2.0, || {
-            let mut clients = (0..12).map(|_| log_in(&front)).collect::<Result<Vec<_>>>()?;
-            std::thread::sleep(SETTLE);
-            let alone = p99(&mut clients[0])?;
-            clients[1].send(&greedy);
-            Ok(p99(&mut clients[0])?.div_duration_f64(alone))
-        })
+        let mut p99_ratios = Vec::new();
+        let mut slowest_ratios = Vec::new();
+        for _ in 0..self.rounds {
+            let ours = searches_beside_unread_results(&Endpoint::tcp(proxy.address))?;
+            let direct = searches_beside_unread_results(&Endpoint::tcp(behind.address))?;
+            p99_ratios.push(percentile(&ours, 99) / percentile(&direct, 99));
+            slowest_ratios.push(percentile(&ours, 100) / percentile(&direct, 100));
+        }
+        // The slow searches are those during which OpenLDAP produces the large results. They are slow without the proxy
+        // too, so a comparison with an idle server would measure OpenLDAP.
+        let what = "p99 beside a client that does not read, shared / slapd";
+        self.figures.push(Figure::of_rounds(WORK, what, Target::about_at_most(1.0), p99_ratios));
+        // One search waits behind the large results on the shared connection, which is the trade-off of sharing.
+        let what = "slowest search beside that client, shared / slapd";
+        self.figures.push(Figure::of_rounds(WORK, what, Target::Shown, slowest_ratios));
+        Ok(())
     }
 
     /// Adds a figure with one sample of each round.
@@ -86,12 +91,22 @@ fn login_time(front: &Endpoint, crowd: &mut [Connection]) -> Result<f64> {
     Ok(watch.elapsed().as_secs_f64() * 1_000.0)
 }
 
-fn p99(client: &mut Connection) -> Result<Duration> {
-    let time = |_| {
+/// Returns the milliseconds of 1,000 searches in ascending order. They start when another client of the same account
+/// requests large results, which it never reads.
+fn searches_beside_unread_results(front: &Endpoint) -> Result<Vec<f64>> {
+    // All users are 4 MB, so these are about 50 MB.
+    let everybody = request::search(PEOPLE, Scope::One, &request::present("uid"), &[], 0);
+    let greedy: Vec<u8> = (100..112).flat_map(|id| request::message(id, &everybody)).collect();
+    let mut clients = (0..12).map(|_| log_in(front)).collect::<Result<Vec<_>>>()?;
+    std::thread::sleep(SETTLE);
+    search(&mut clients[0])?;
+    clients[1].send(&greedy);
+    let mut times = Vec::new();
+    for _ in 0..1_000 {
         let watch = Stopwatch::start();
-        search(client).map(|()| watch.elapsed())
-    };
-    let mut times = (0..1_000).map(time).collect::<Result<Vec<_>>>()?;
-    times.sort_unstable();
-    Ok(times[990])
+        search(&mut clients[0])?;
+        times.push(watch.elapsed().as_secs_f64() * 1_000.0);
+    }
+    times.sort_by(f64::total_cmp);
+    Ok(times)
 }
