@@ -17,6 +17,9 @@ const REFUSE: &str = "spraying: {mode: Refuse}";
 const CPU: (&str, Unit) = ("CPU us", Unit::CpuTime);
 /// Every bind has another name.
 const WRONG: &str = "--mode bad-bind --conns 32 --rotate --users 100000000";
+/// Measured alone, the full tables take 2.6 MiB. The difference between two whole processes varies by another 2 MiB
+/// between runs. A table without a bound would take 40 bytes or more for each of the million passwords.
+const MAX_EXTRA_MIB: f64 = 6.0;
 
 impl Bench {
     pub fn spraying(&mut self) -> Result<()> {
@@ -63,7 +66,13 @@ impl Bench {
         // The first proxy releases up to 3 MB while the second is under load, so only their peaks are comparable.
         let [without, with] = [without, with].map(|proxy| process::peak_resident_kb(&proxy.pids()) as f64 / 1024.0);
         let seen = format!("{} and {} MiB with {binds} random passwords", number(with), number(without));
-        self.figures.push(Figure::single("spraying", "more peak RSS, MiB", Target::AtMost(4.0), with - without, seen));
+        self.figures.push(Figure::single(
+            "spraying",
+            "more peak RSS, MiB",
+            Target::AtMost(MAX_EXTRA_MIB),
+            with - without,
+            seen,
+        ));
         Ok(())
     }
 
