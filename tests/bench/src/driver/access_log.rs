@@ -40,7 +40,7 @@ impl Bench {
             ("logged search d16", "--mode search --conns 32 --depth 16", 60_000.0, Target::Shown),
         ] {
             let arguments = format!("{arguments} --operations {}", (self.secs * in_a_second).ceil());
-            let seen = self.run(work, &arguments.split(' ').collect::<Vec<_>>(), &subjects)?;
+            let seen = self.run_whole(work, &arguments.split(' ').collect::<Vec<_>>(), &subjects)?;
             for format in FORMATS {
                 self.ratio(work, CPU, target, &seen, [format, WITHOUT], cpu_of(FRONT));
                 fs::remove_file(self.events_file(format))?;

@@ -99,7 +99,7 @@ pub struct Settings {
     /// Rounds of every comparison.
     #[arg(long, default_value_t = 5)]
     pub rounds: usize,
-    /// Length of a window, seconds.
+    /// How long a round measures each system, in seconds.
     #[arg(long, default_value_t = 2.0)]
     pub secs: f64,
     /// Only these works.
@@ -239,7 +239,7 @@ fn report(bench: &Bench, out: &std::path::Path) -> Result<()> {
         slapd: first_line(Command::new("/usr/sbin/slapd").arg("-VV")),
     };
     println!(
-        "{} cores, {}, Linux {}; {} rounds, windows of {} s; ratios are of one round, then their median\n",
+        "{} cores, {}, Linux {}; {} rounds of {} s; ratios compare neighboring windows, and the median is shown\n",
         machine.cores,
         machine.processor,
         machine.kernel,

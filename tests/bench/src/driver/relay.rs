@@ -62,7 +62,7 @@ impl Bench {
         // The connections of the warm-up find out that the target is silent.
         let arguments = ["--mode", "login", "--conns", "1", "--warm", "5"];
         let subjects = [healthy, &refused, &haproxy, &silent].map(|front| Subject { front, behind: Some(server) });
-        let seen = self.run("relay failover", &arguments, &subjects)?;
+        let seen = self.run_whole("relay failover", &arguments, &subjects)?;
         for (most, systems) in [(1.25, [REFUSED, "haproxy"]), (1.5, [SILENT, RELAY])] {
             self.ratio("relay failover", ("p50 us", Unit::Latency), Target::AtMost(most), &seen, systems, p50);
         }
