@@ -46,7 +46,7 @@ impl Bench {
             // CPU time, or 63% with 16 pending requests, where every message must also be renumbered.
             for (conns, depth, most) in [("32", "1", 0.75), ("8", "16", 1.1)] {
                 let work = format!("{name} c{conns} d{depth}");
-                let seen = self.run(&work, &searches(conns, depth, who), &subjects)?;
+                let seen = self.run_whole(&work, &searches(conns, depth, who), &subjects)?;
                 for ours in [SHARED, ONE_WORKER] {
                     self.ratio(&work, CPU, Target::about_at_most(most), &seen, [ours, "haproxy"], cpu_of(FRONT));
                     self.ratio(&work, RATE, Target::Shown, &seen, [ours, "haproxy"], rate);
@@ -55,7 +55,7 @@ impl Bench {
         }
 
         let exclusive = self.sharing_proxy(EXCLUSIVE, false, behind, "sharing: {mode: Off}")?;
-        let seen = self.run("one account c1", &searches("1", "1", "--users=1"), &beside(&exclusive))?;
+        let seen = self.run_whole("one account c1", &searches("1", "1", "--users=1"), &beside(&exclusive))?;
         self.ratio(
             "one account c1",
             ("p50 us", Unit::Latency),
@@ -68,7 +68,7 @@ impl Bench {
         self.ratio("one account login", CPU, Target::Shown, &seen, [SHARED, EXCLUSIVE], cpu_of(FRONT));
 
         let telling = self.sharing_proxy("telling", false, behind, &format!("{ALWAYS}, tellClientAddress: Always"))?;
-        let seen = self.run("client address", &searches("32", "1", "--users=1"), &beside(&telling))?;
+        let seen = self.run_whole("client address", &searches("32", "1", "--users=1"), &beside(&telling))?;
         self.ratio("client address", CPU, Target::Shown, &seen, ["telling", SHARED], cpu_of(FRONT));
 
         // Beyond the 1.6 KB of an idle connection, a client that shares keeps its identity and a channel to its group.
@@ -97,7 +97,7 @@ impl Bench {
         let mut subjects = vec![Subject { front: &slapd, behind: None }];
         subjects
             .extend([&shared, &single].into_iter().chain(&lloadd).map(|front| Subject { front, behind: Some(&slapd) }));
-        let seen = self.run(WORK, &searches("32", "1", "--users=1"), &subjects)?;
+        let seen = self.run_whole(WORK, &searches("32", "1", "--users=1"), &subjects)?;
         let slapd_cpu =
             |outcome: &Outcome| cpu_of(if outcome.watched.contains_key(BEHIND) { BEHIND } else { FRONT })(outcome);
         self.ratio(WORK, ("slapd CPU us", Unit::CpuTime), Target::AtMost(1.0), &seen, [SHARED, "slapd"], slapd_cpu);
