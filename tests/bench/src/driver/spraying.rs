@@ -15,6 +15,8 @@ const QUIET: &str = "no spray";
 const SPRAYED: &str = "spray";
 const REFUSE: &str = "spraying: {mode: Refuse}";
 const CPU: (&str, Unit) = ("CPU us", Unit::CpuTime);
+/// All names send the same password. With 10 or more names, it would be rejected as sprayed, and not from the cache.
+const CACHED: &str = "--mode bad-bind --conns 32 --users 8";
 /// Every bind has another name.
 const WRONG: &str = "--mode bad-bind --conns 32 --rotate --users 100000000";
 /// Measured alone, the full tables take 2.6 MiB. The difference between two whole processes varies by another 2 MiB
@@ -39,7 +41,7 @@ impl Bench {
             format!("{WRONG} --dn uid=v{{}},ou=people,dc=example,dc=org --names-per-password {}", u64::MAX);
         // In a profile, the detection takes under 2% of a failed bind, which is far less than the noise of a timed run.
         for (work, arguments, subjects, targets) in [
-            ("spraying cached", "--mode bad-bind --conns 32", &subjects[1..], &[(SPRAYED, 1.01)][..]),
+            ("spraying cached", CACHED, &subjects[1..], &[(SPRAYED, 1.01)][..]),
             ("spraying login", "--mode login --conns 16", &subjects[..], &[(QUIET, 1.01), (SPRAYED, 1.03)]),
             ("spraying failure", WRONG, &subjects[..2], &[(QUIET, 1.05)]),
             ("spraying refusal", &one_password, &subjects[1..], &[(SPRAYED, 0.5)]),
