@@ -2,8 +2,8 @@ apiVersion: v2
 name: bindproxy-crds
 description: The custom resource definitions of bindproxy, for installing them separately from the operator
 type: application
-version: 0.8.0
-appVersion: "0.8.0"
+version: 0.9.0
+appVersion: "0.9.0"
 kubeVersion: ">=1.33.0-0"
 keywords: [ldap, active-directory, account-lockout, crd]
 home: https://github.com/bindproxy/bindproxy

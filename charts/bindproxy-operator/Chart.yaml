@@ -2,8 +2,8 @@ apiVersion: v2
 name: bindproxy-operator
 description: Operator for bindproxy, an LDAP proxy that prevents account lockouts caused by old passwords
 type: application
-version: 0.8.0
-appVersion: "0.8.0"
+version: 0.9.0
+appVersion: "0.9.0"
 kubeVersion: ">=1.33.0-0"
 keywords: [ldap, active-directory, account-lockout, proxy, operator]
 home: https://github.com/bindproxy/bindproxy
@@ -20,10 +20,10 @@ annotations:
   artifacthub.io/containsSecurityUpdates: "false"
   artifacthub.io/images: |
     - name: bindproxy-operator
-      image: ghcr.io/bindproxy/bindproxy-operator:0.8.0
+      image: ghcr.io/bindproxy/bindproxy-operator:0.9.0
       platforms: [linux/amd64, linux/arm64]
     - name: bindproxy
-      image: ghcr.io/bindproxy/bindproxy:0.8.0
+      image: ghcr.io/bindproxy/bindproxy:0.9.0
       platforms: [linux/amd64, linux/arm64]
   artifacthub.io/links: |
     - name: Installation

@@ -25,7 +25,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   initContainers:
   - name: bindproxy
-    image: ghcr.io/bindproxy/bindproxy:0.8.0
+    image: ghcr.io/bindproxy/bindproxy:0.9.0
     args: [run, --config, /etc/bindproxy/config/bindproxy.yaml]
     restartPolicy: Always           # marks the container as a sidecar
     env:
@@ -45,7 +45,7 @@ spec:
     - {name: bindproxy-config, mountPath: /etc/bindproxy/config, readOnly: true}
   containers:
   - name: wiki                      # replace with your application; this placeholder queries the directory once
-    image: ghcr.io/bindproxy/bindproxy:0.8.0
+    image: ghcr.io/bindproxy/bindproxy:0.9.0
     args: [probe, --ldap, "127.0.0.1:3389"]
     securityContext:
       allowPrivilegeEscalation: false

@@ -99,7 +99,7 @@ spec:
       nodeSelector: {kubernetes.io/os: linux}
       initContainers:
       - name: bindproxy
-        image: ghcr.io/bindproxy/bindproxy:0.8.0
+        image: ghcr.io/bindproxy/bindproxy:0.9.0
         args: [run, --config, /etc/bindproxy/config/bindproxy.yaml]
         restartPolicy: Always           # marks the container as a sidecar
         env:
@@ -123,7 +123,7 @@ spec:
         - {name: bindproxy-secret, mountPath: /etc/bindproxy/secret, readOnly: true}
       containers:
       - name: wiki                      # yours: connect it to ldap://127.0.0.1:3389; this placeholder only waits
-        image: ghcr.io/bindproxy/bindproxy:0.8.0
+        image: ghcr.io/bindproxy/bindproxy:0.9.0
         args: [demo, directory]
         securityContext:
           allowPrivilegeEscalation: false

@@ -27,6 +27,7 @@ const EARLIER_RELEASES: [(&str, &str); CONFIG_SCHEMA as usize] = [
     ("085b858", include_str!("fields/085b858.txt")),
     ("3f1c207", include_str!("fields/3f1c207.txt")),
     ("a393cdd", include_str!("fields/a393cdd.txt")),
+    ("cc9098f", include_str!("fields/cc9098f.txt")),
 ];
 
 /// The first releases do not report their schema.
@@ -62,6 +63,7 @@ impl Release {
             "0.5.0" => "085b858",
             "0.6.0" => "3f1c207",
             "0.7.0" => "a393cdd",
+            "0.8.0" => "cc9098f",
             other => other,
         };
         let earlier = EARLIER_RELEASES.iter().position(|(known, _)| *known == name).map(Self::Earlier);

@@ -207,6 +207,7 @@ fn a_release_that_an_earlier_operator_has_noted_as_its_own_is_not_taken_for_this
     assert_eq!(Release::named("0.5.0"), Some(Release::Earlier(7)));
     assert_eq!(Release::named("0.6.0"), Some(Release::Earlier(8)));
     assert_eq!(Release::named("0.7.0"), Some(Release::Earlier(9)));
+    assert_eq!(Release::named("0.8.0"), Some(Release::Earlier(10)));
     assert_eq!(Release::named(&Release::Own.to_string()), Some(Release::Own));
 }
 

@@ -9,6 +9,6 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy
     app.kubernetes.io/part-of: bindproxy
-    helm.sh/chart: bindproxy-crds-0.8.0
+    helm.sh/chart: bindproxy-crds-0.9.0
   name: bindproxies.bindproxy.io
 # cut here

@@ -10,8 +10,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 # The operator's pods mount the token explicitly, so that other pods with this account do not get it by accident.
 automountServiceAccountToken: false
 ---
@@ -27,8 +27,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
   name: bindproxies.bindproxy.io
 # cut here
 ---
@@ -43,8 +43,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 rules:
   # The operator reads BindProxies and never changes them.
   - apiGroups: [bindproxy.io]
@@ -109,8 +109,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -131,8 +131,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -156,8 +156,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -179,8 +179,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 rules:
   # The Lease for leader election, in the operator's namespace. (A role cannot limit "create" to a name.)
   - apiGroups: [coordination.k8s.io]
@@ -203,8 +203,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -226,8 +226,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: bindproxy-operator
@@ -250,8 +250,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 spec:
   replicas: 1
   revisionHistoryLimit: 3
@@ -272,8 +272,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: bindproxy-operator
         app.kubernetes.io/part-of: bindproxy
-        app.kubernetes.io/version: 0.8.0
-        helm.sh/chart: bindproxy-operator-0.8.0
+        app.kubernetes.io/version: 0.9.0
+        helm.sh/chart: bindproxy-operator-0.9.0
     spec:
       serviceAccountName: bp-bindproxy-operator
       automountServiceAccountToken: true
@@ -288,11 +288,11 @@ spec:
         kubernetes.io/os: linux
       containers:
         - name: operator
-          image: "ghcr.io/bindproxy/bindproxy-operator:0.8.0"
+          image: "ghcr.io/bindproxy/bindproxy-operator:0.9.0"
           imagePullPolicy: IfNotPresent
           args:
             - run
-            - --proxy-image=ghcr.io/bindproxy/bindproxy:0.8.0
+            - --proxy-image=ghcr.io/bindproxy/bindproxy:0.9.0
             - --proxy-image-pull-policy=IfNotPresent
             - --cluster-domain=cluster.local
             - --runbook-base-url=https://github.com/bindproxy/bindproxy/blob/main/docs/runbooks

@@ -10,8 +10,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -62,8 +62,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -88,8 +88,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -123,8 +123,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   name: bindproxies.bindproxy.io
 # cut here
@@ -140,8 +140,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -209,8 +209,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -234,8 +234,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     team: identity
@@ -262,8 +262,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -288,8 +288,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -315,8 +315,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -341,8 +341,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -368,8 +368,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -393,8 +393,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: bpo
         app.kubernetes.io/part-of: bindproxy
-        app.kubernetes.io/version: 0.8.0
-        helm.sh/chart: bindproxy-operator-0.8.0
+        app.kubernetes.io/version: 0.9.0
+        helm.sh/chart: bindproxy-operator-0.9.0
         team: identity
         tier: control
       annotations:
@@ -507,7 +507,7 @@ metadata:
   labels:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: bindproxy
-    helm.sh/chart: bindproxy-operator-0.8.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: mail
   annotations:
     example.org/owner: identity@example.org
@@ -527,7 +527,7 @@ metadata:
   labels:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: bindproxy
-    helm.sh/chart: bindproxy-operator-0.8.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -555,8 +555,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -635,8 +635,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -704,8 +704,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -727,8 +727,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -748,8 +748,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -767,8 +767,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -795,8 +795,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -830,8 +830,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -851,8 +851,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo-test
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org
@@ -903,8 +903,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bpo-test
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     team: identity
   annotations:
     example.org/owner: identity@example.org

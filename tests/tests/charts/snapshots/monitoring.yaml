@@ -10,8 +10,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 # The operator's pods mount the token explicitly, so that other pods with this account do not get it by accident.
 automountServiceAccountToken: false
 ---
@@ -27,9 +27,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
     grafana_dashboard: "1"
-    helm.sh/chart: bindproxy-operator-0.8.0
+    helm.sh/chart: bindproxy-operator-0.9.0
   annotations:
     grafana_folder: Directories
 data:
@@ -46,8 +46,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 rules:
   # The operator reads BindProxies and never changes them.
   - apiGroups: [bindproxy.io]
@@ -112,8 +112,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -134,8 +134,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -159,8 +159,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -182,8 +182,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 rules:
   # The Lease for leader election, in the operator's namespace. (A role cannot limit "create" to a name.)
   - apiGroups: [coordination.k8s.io]
@@ -206,8 +206,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -229,8 +229,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: bindproxy-operator
@@ -253,8 +253,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 spec:
   replicas: 1
   revisionHistoryLimit: 3
@@ -275,8 +275,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: bindproxy-operator
         app.kubernetes.io/part-of: bindproxy
-        app.kubernetes.io/version: 0.8.0
-        helm.sh/chart: bindproxy-operator-0.8.0
+        app.kubernetes.io/version: 0.9.0
+        helm.sh/chart: bindproxy-operator-0.9.0
     spec:
       serviceAccountName: bp-bindproxy-operator
       automountServiceAccountToken: true
@@ -291,11 +291,11 @@ spec:
         kubernetes.io/os: linux
       containers:
         - name: operator
-          image: "ghcr.io/bindproxy/bindproxy-operator:0.8.0"
+          image: "ghcr.io/bindproxy/bindproxy-operator:0.9.0"
           imagePullPolicy: IfNotPresent
           args:
             - run
-            - --proxy-image=ghcr.io/bindproxy/bindproxy:0.8.0
+            - --proxy-image=ghcr.io/bindproxy/bindproxy:0.9.0
             - --proxy-image-pull-policy=IfNotPresent
             - --cluster-domain=cluster.local
             - --runbook-base-url=https://runbooks.example/bindproxy
@@ -359,8 +359,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     release: prometheus
 spec:
   # The job name does not depend on the release's name.
@@ -386,7 +386,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
     release: prometheus
 # cut here

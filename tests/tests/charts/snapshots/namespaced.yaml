@@ -10,8 +10,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 # The operator's pods mount the token explicitly, so that other pods with this account do not get it by accident.
 automountServiceAccountToken: false
 ---
@@ -27,8 +27,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 rules:
   # The operator reads BindProxies and never changes them.
   - apiGroups: [bindproxy.io]
@@ -82,8 +82,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 rules:
   # The operator reads BindProxies and never changes them.
   - apiGroups: [bindproxy.io]
@@ -137,8 +137,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 rules:
   # The Lease for leader election, in the operator's namespace. (A role cannot limit "create" to a name.)
   - apiGroups: [coordination.k8s.io]
@@ -161,8 +161,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -184,8 +184,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -207,8 +207,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -230,8 +230,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: bindproxy-operator
@@ -254,8 +254,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: bindproxy-operator
     app.kubernetes.io/part-of: bindproxy
-    app.kubernetes.io/version: 0.8.0
-    helm.sh/chart: bindproxy-operator-0.8.0
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
 spec:
   replicas: 1
   revisionHistoryLimit: 3
@@ -276,8 +276,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: bindproxy-operator
         app.kubernetes.io/part-of: bindproxy
-        app.kubernetes.io/version: 0.8.0
-        helm.sh/chart: bindproxy-operator-0.8.0
+        app.kubernetes.io/version: 0.9.0
+        helm.sh/chart: bindproxy-operator-0.9.0
     spec:
       serviceAccountName: proxies
       automountServiceAccountToken: true
