@@ -26,6 +26,7 @@ pub mod free_ipa;
 pub mod front;
 pub mod group;
 pub mod guessing;
+pub mod hold;
 pub mod idle;
 pub mod init;
 #[cfg(feature = "kubernetes")]

@@ -1,52 +1,17 @@
 //! The soft lockout does not limit the logins of an account whose own policy never locks, even with a written `lockoutPolicy`.
 
-use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread::sleep;
-use std::time::Duration;
-
 use bindproxy_tests::free_ipa::time_after;
-use bindproxy_tests::front::{self, Front, Request, Script, Server};
+use bindproxy_tests::front::{self, Front};
+use bindproxy_tests::hold::Hold;
 use bindproxy_tests::proxy::{Configuration, PATIENT};
 use bindproxy_tests::reading::Reading;
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait::{self, PATIENCE};
 
 /// The written policy would allow three in flight.
 const LOGINS: usize = 9;
 const PASSWORD: &str = "service-password";
-
-/// Counts the logins of the service account, and holds all but the first `allowed` back from the directory.
-#[derive(Default)]
-struct HeldLogins {
-    arrived: AtomicUsize,
-    allowed: AtomicUsize,
-}
-
-impl Script for HeldLogins {
-    fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
-        if request.login().is_some_and(|(_, password)| password == PASSWORD) {
-            let number = self.arrived.fetch_add(1, Ordering::Relaxed);
-            while number >= self.allowed.load(Ordering::Relaxed) {
-                sleep(Duration::from_millis(5));
-            }
-        }
-        Ok(server.pass(request)?.octets())
-    }
-}
-
-impl HeldLogins {
-    fn allow(&self, more: usize) {
-        self.allowed.fetch_add(more, Ordering::Relaxed);
-    }
-
-    fn wait_for(&self, count: usize) {
-        wait::until_true(&format!("{count} logins"), PATIENCE, || self.arrived.load(Ordering::Relaxed) >= count);
-    }
-}
 
 #[test]
 fn the_logins_of_an_exempt_account_are_all_in_flight_at_once_and_the_log_does_not_advise_to_exempt_it() {
@@ -65,7 +30,7 @@ fn the_logins_of_an_exempt_account_are_all_in_flight_at_once_and_the_log_does_no
         &[("pwdPolicySubentry", &policy), ("pwdChangedTime", &time_after(-3_600))],
     );
     let [reader, other] = ["reader", "other"].map(|user| slapd.add_user(user, "right"));
-    let logins = Arc::new(HeldLogins::default());
+    let logins = Hold::new(|request| request.login().is_some_and(|(_, password)| password == PASSWORD));
     let front = Front::before(slapd.endpoint(), logins.clone());
     let configuration = Configuration::in_front_of(&front.endpoint())
         .section("upstreamPolicy", PATIENT)

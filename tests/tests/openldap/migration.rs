@@ -1,16 +1,15 @@
 //! What happens to clients, cached failures, and files when the directory servers change.
 
+use std::fs;
 use std::os::unix::net::UnixDatagram;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use std::{fs, io};
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::cluster::Cluster;
 use bindproxy_tests::forwarder::Forwarder;
-use bindproxy_tests::front::{self, Front, Request, Script};
+use bindproxy_tests::front::Front;
+use bindproxy_tests::hold::Hold;
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::ldap::{Connection, Endpoint, Security};
 use bindproxy_tests::proxy::{Configuration, Proxy};
@@ -20,7 +19,6 @@ use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{crowd, ports, reading};
-use parking_lot::Mutex;
 
 use crate::reload_command::{command, expect_to_wait};
 
@@ -273,27 +271,10 @@ fn a_password_that_arrives_before_the_change_gets_one_more_attempt() {
     assert_eq!(site.expect_protection(), [1, 0]);
 }
 
-/// Delays the binds with the password `typo` while its mutex is locked.
-#[derive(Default)]
-struct HeldTypo {
-    has_arrived: AtomicBool,
-    hold: Mutex<()>,
-}
-
-impl Script for HeldTypo {
-    fn answer(&self, request: &Request, server: &mut front::Server) -> io::Result<Vec<u8>> {
-        if request.login().is_some_and(|(_, password)| password == "typo") {
-            self.has_arrived.store(true, Ordering::Relaxed);
-            drop(self.hold.lock());
-        }
-        Ok(server.pass(request)?.octets())
-    }
-}
-
 #[test]
 fn a_bind_that_fails_during_the_change_does_not_send_the_new_password_to_the_old_server() {
     let mut site = Move::start();
-    let typo = Arc::new(HeldTypo::default());
+    let typo = Hold::new(|request| request.login().is_some_and(|(_, password)| password == "typo"));
     let front = Front::before(site.old.endpoint(), typo.clone());
     site.proxy = Move::configuration(&site.files, &front.endpoint()).start();
     wait::until_true("the survey", PATIENCE, || reading::explain(&site.proxy, &alice())["account"].is_object());
@@ -302,14 +283,13 @@ fn a_bind_that_fails_during_the_change_does_not_send_the_new_password_to_the_old
     site.files.write("password", "new password");
     expect_to_wait(&site.proxy, "wait with this change");
 
-    let hold = typo.hold.lock();
     let endpoint = site.proxy.endpoint();
     let waiting = site.proxy.configuration_hash();
     let bind = std::thread::spawn(move || login(&endpoint, &alice(), "typo"));
-    wait::until_true("the bind", PATIENCE, || typo.has_arrived.load(Ordering::Relaxed));
+    typo.wait_for(1);
     site.new.start_again();
     wait::until_true("the change", PATIENCE, || site.proxy.configuration_hash() != waiting);
-    drop(hold);
+    typo.release();
     // The proxy gives up on a removed server that stays silent, which a busy machine can cause here.
     assert_ne!(bind.join().unwrap(), SUCCESS);
     assert_eq!(site.expect_protection(), [0, 0]);

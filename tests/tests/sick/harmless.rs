@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bindproxy_tests::ber;
 use bindproxy_tests::forwarder::{Forwarder, State};
 use bindproxy_tests::front::{self, Front, Request, Script};
+use bindproxy_tests::hold::Hold;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::{self, Change, Scope};
@@ -94,31 +95,18 @@ fn a_complete_replica_may_hide_its_context_csn_or_keep_it_in_a_subentry() {
     }
 }
 
-/// Holds the searches for `jpegPhoto` back.
-#[derive(Default)]
-struct SlowSearch(AtomicBool);
-
-impl Script for SlowSearch {
-    fn answer(&self, request: &Request, server: &mut front::Server) -> io::Result<Vec<u8>> {
-        if request.asks_for("jpegPhoto") {
-            wait::until_true("the end of the search", 2 * PATIENCE, || self.0.load(Ordering::Relaxed));
-        }
-        Ok(server.pass(request)?.octets())
-    }
-}
-
 #[test]
 fn a_slow_search_is_not_cut_while_the_server_answers_checks() {
     let first = slapd(Settings::default());
     let second = slapd(Settings::default());
-    let script = Arc::new(SlowSearch::default());
-    let front = Front::before(first.endpoint(), script.clone());
+    let search = Hold::new(|request| request.asks_for("jpegPhoto"));
+    let front = Front::before(first.endpoint(), search.clone());
     let (proxy, dn) = (two(&front.endpoint(), &second).start(), Slapd::dn("service"));
     let mut slow = proxy.endpoint().connect();
     assert_eq!(slow.bind(&dn, RIGHT), 0);
     slow.send(&request::message(2, &request::search(&dn, Scope::Base, &request::present("sn"), &["jpegPhoto"], 0)));
     during_checks(&second, || {});
-    script.0.store(true, Ordering::Relaxed);
+    search.release();
     assert_eq!((slow.frame().is_final(), slow.frame().code()), (false, 0));
 }
 

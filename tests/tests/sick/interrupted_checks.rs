@@ -1,57 +1,21 @@
 //! A health check that a pause interrupts does not make an empty standby look healthy.
 
-use std::io;
-use std::sync::Arc;
 use std::thread::{self, sleep};
 use std::time::Duration;
 
-use bindproxy_tests::front::{self, Front, Request, Script};
+use bindproxy_tests::front::Front;
+use bindproxy_tests::hold::Hold;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
-use parking_lot::{Condvar, Mutex};
 
 use crate::server::{RIGHT, Server};
 use crate::site::with_reader;
 
 /// The checks are far enough apart that the pause interrupts only one of them.
 const POLICY: &str = "requestTimeoutSeconds: 60, healthCheck: {intervalSeconds: 3, failureThreshold: 2}";
-
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum Phase {
-    #[default]
-    Running,
-    /// The pause begins when the next health check has read the rootDSE.
-    Armed,
-    Paused,
-}
-
-#[derive(Default)]
-struct Pause {
-    phase: Mutex<Phase>,
-    changed: Condvar,
-}
-
-impl Pause {
-    fn set(&self, phase: Phase) {
-        *self.phase.lock() = phase;
-        self.changed.notify_all();
-    }
-}
-
-impl Script for Pause {
-    fn answer(&self, request: &Request, server: &mut front::Server) -> io::Result<Vec<u8>> {
-        let mut phase = self.phase.lock();
-        self.changed.wait_while(&mut phase, |phase| *phase == Phase::Paused);
-        if *phase == Phase::Armed && request.asks_for("supportedControl") {
-            *phase = Phase::Paused;
-        }
-        drop(phase);
-        Ok(server.pass(request)?.octets())
-    }
-}
 
 #[test]
 fn a_login_waits_for_a_primary_that_pauses_during_its_check() {
@@ -68,7 +32,7 @@ fn pause_during_check(configure: fn(Configuration, &Scratch) -> Configuration, d
     let primary = Server::slapd();
     let mut standby = Server::slapd();
     standby.empty();
-    let pause = Arc::new(Pause::default());
+    let pause = Hold::released(|_| true);
     let scratch = Scratch::new("interrupted-check");
     let front = Front::before(primary.endpoint(), pause.clone());
     let configuration = Configuration::default()
@@ -78,12 +42,13 @@ fn pause_during_check(configure: fn(Configuration, &Scratch) -> Configuration, d
     let proxy = configure(configuration, &scratch).start();
     wait::until_true("the standby to be found empty", PATIENCE, || proxy.log().contains(diagnosis));
 
-    pause.set(Phase::Armed);
+    // The pause begins when the next health check has read the rootDSE.
+    pause.begin_after(|request| request.asks_for("supportedControl"));
     proxy.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "primary")], 0.0);
     let result = thread::scope(|scope| {
         let waiting = scope.spawn(|| login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT));
         sleep(Duration::from_secs(2));
-        pause.set(Phase::Running);
+        pause.release();
         waiting.join().unwrap()
     });
     assert_eq!(result, 0);

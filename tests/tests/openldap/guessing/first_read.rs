@@ -1,15 +1,13 @@
 //! The proxy knows Alice's password, but has never found her account.
 
-use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
 use bindproxy::codec::op;
 use bindproxy_tests::forwarder::Forwarder;
-use bindproxy_tests::front::{Front, Request, Script, Server};
+use bindproxy_tests::front::{Front, Request};
 use bindproxy_tests::guessing::{OWNER, RIGHT, Site, login_from, start};
+use bindproxy_tests::hold::Hold;
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
@@ -71,28 +69,16 @@ fn sixty_guesses_after_a_restart_lock_nobody_at_a_directory_that_is_far_away() {
     assert_eq!(login_from(OWNER, &proxy.endpoint(), &alice, RIGHT), SUCCESS);
 }
 
-/// Keeps the reads of Alice's and Bob's accounts from the directory until it is released.
-#[derive(Default)]
-struct HeldReads {
-    is_released: AtomicBool,
-}
-
-impl Script for HeldReads {
-    fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
-        if request.op() == op::SEARCH_REQUEST
-            && ["alice", "bob"].iter().any(|user| request.parts()[0] == Slapd::dn(user).as_bytes())
-        {
-            wait::until_true("the release", 6 * PATIENCE, || self.is_released.load(Ordering::Relaxed));
-        }
-        Ok(server.pass(request)?.octets())
-    }
+fn reads_alice_or_bob(request: &Request) -> bool {
+    request.op() == op::SEARCH_REQUEST
+        && ["alice", "bob"].iter().any(|user| request.parts()[0] == Slapd::dn(user).as_bytes())
 }
 
 #[test]
 fn while_reads_hang_she_gets_past_a_few_guesses_and_a_burst_meets_the_lock() {
     let site = Site::start(&Settings::default());
     let files = Scratch::new("moved-up");
-    let held = Arc::new(HeldReads::default());
+    let held = Hold::new(reads_alice_or_bob);
     let directory = Front::before(site.slapd.endpoint(), held.clone());
     let proxy = start(&moved_up(&site, &directory.endpoint(), &["alice", "bob"], &files).keep_read_limit());
 
@@ -103,7 +89,7 @@ fn while_reads_hang_she_gets_past_a_few_guesses_and_a_burst_meets_the_lock() {
     let bob = Slapd::dn("bob");
     let mut burst = send_at_once(&proxy, &bob, &guesses_and_the_right_password(299));
     wait::until_true("all binds but the 32 that wait", 3 * PATIENCE, || site.slapd.refused_binds(&bob) == 300 - 32);
-    held.is_released.store(true, Ordering::Relaxed);
+    held.release();
     assert_eq!(burst[299].frame().code(), INVALID_CREDENTIALS);
     assert_eq!((site.slapd.locked(&bob), unprotected_guesses(&proxy)), (true, 299.0 - 32.0));
 }
@@ -138,7 +124,7 @@ mod slow {
         let hidden = format!("to dn.base={} by anonymous =x by * none", Slapd::dn("alice"));
         let settings = Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() };
         let mut site = Site::start(&settings);
-        let held = Arc::new(HeldReads { is_released: true.into() });
+        let held = Hold::released(reads_alice_or_bob);
         let directory = Front::before(site.slapd.endpoint(), held.clone());
         let proxy = start(&with_soft_lockout(&directory.endpoint(), "").argument("--workers=1"));
         let alice = site.add_known_account("alice", &proxy.endpoint());
@@ -146,11 +132,11 @@ mod slow {
         site.slapd.reconfigure(&Settings::default());
         std::thread::sleep(POLICY_DISCOVERY_INTERVAL);
 
-        held.is_released.store(false, Ordering::Relaxed);
+        held.begin();
         let clients = send_at_once(&proxy, &alice, &guesses(60));
         // The only worker has seen all guesses when it has answered a later bind.
         site.add_known_account("colleague", &proxy.endpoint());
-        held.is_released.store(true, Ordering::Relaxed);
+        held.release();
         assert!(clients.into_iter().all(|mut client| client.frame().code() == INVALID_CREDENTIALS));
         assert_eq!(site.slapd.failures(&alice), 2);
         assert_eq!(login_from(OWNER, &proxy.endpoint(), &alice, RIGHT), SUCCESS);

@@ -1,13 +1,10 @@
 //! The right password does not overtake guesses that are not counted yet, except at a listener in shadow mode.
 
-use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-
-use bindproxy_tests::front::{Front, Request, Script, Server};
+use bindproxy_tests::front::Front;
 use bindproxy_tests::guessing::{
     GUESSER, GUESSES, OWNER, RIGHT, Site, assert_stopped, guess, login_from, start, with_soft_lockout,
 };
+use bindproxy_tests::hold::Hold;
 use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::slapd::Settings;
@@ -47,27 +44,10 @@ fn the_last_of_600_binds_at_once_does_not_log_in() {
     assert_stopped(&site.slapd, GUESSER, &proxy.endpoint(), &dn);
 }
 
-/// Keeps guesses from the directory until it is released.
-#[derive(Default)]
-struct HeldGuesses {
-    has_one: AtomicBool,
-    is_released: AtomicBool,
-}
-
-impl Script for HeldGuesses {
-    fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
-        if request.login().is_some_and(|(_, password)| password.starts_with("guess")) {
-            self.has_one.store(true, Ordering::Relaxed);
-            wait::until_true("the release", PATIENCE, || self.is_released.load(Ordering::Relaxed));
-        }
-        Ok(server.pass(request)?.octets())
-    }
-}
-
 #[test]
 fn a_listener_in_shadow_mode_neither_waits_nor_stops() {
     let site = Site::start(&Settings::default());
-    let held = Arc::new(HeldGuesses::default());
+    let held = Hold::new(|request| request.login().is_some_and(|(_, password)| password.starts_with("guess")));
     let directory = Front::before(site.slapd.endpoint(), held.clone());
     let address = ports::free_address();
     let listener = format!("name: trial, address: '{address}', cacheMode: Shadow");
@@ -77,12 +57,12 @@ fn a_listener_in_shadow_mode_neither_waits_nor_stops() {
     let [dn, colleague] = ["alice", "bob"].map(|user| site.add_known_account(user, &front));
 
     let mut clients = send_at_once(&proxy, &dn, &guesses_and_the_right_password(4));
-    wait::until_true("a guess at the directory", PATIENCE, || held.has_one.load(Ordering::Relaxed));
+    held.wait_for(1);
     // The only worker has seen all five binds when it has answered a later one.
     assert_eq!(login_from(GUESSER, &front, &colleague, RIGHT), 0);
     assert_eq!(login_from(GUESSER, &shadow, &dn, RIGHT), 0, "while the guesses are not counted");
     assert_eq!(site.slapd.binds(&dn), 2, "the right password still waits at the other listener");
-    held.is_released.store(true, Ordering::Relaxed);
+    held.release();
     let codes: Vec<u32> = clients.iter_mut().map(|client| client.frame().code()).collect();
     assert_eq!(codes, [49, 49, 49, 49, 0]);
 
