@@ -13,7 +13,9 @@ TELL_TIMES = trap '.ci/timed --report target/ci/$@.phases' EXIT; rm -f target/ci
 # The one way to build without optimisation. With the whole workspace, and a test among the targets, the libraries have
 # the features that they have in `make test`, and are not built again. A suite builds the programs that it starts.
 BUILD = cargo build --locked --workspace --test directory
-SUITE = cargo test --locked --workspace --test
+# The long runs keep the processor busy, so they use one thread per core instead of the number in .cargo/config.toml.
+LONG_TEST = env RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$(nproc)} cargo test --locked
+SUITE = $(LONG_TEST) --workspace --features slow --test
 
 ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 
@@ -41,6 +43,7 @@ check-sources: ## run the parts of `make check` that do not build the product
 	$(TIMED) "links of the manual" cargo run --locked --quiet --package bindproxy-book -- check; \
 	$(TIMED) "layers of crates" .ci/layers; \
 	$(TIMED) "kinds of directories" .ci/kinds; \
+	$(TIMED) "slow tests are marked" .ci/slow-tests; \
 	$(TIMED) "install cargo-deny" .ci/need cargo-deny; \
 	$(TIMED) "cargo deny" .ci/deny
 
@@ -74,7 +77,7 @@ test-slow: ## run all other tests that do not need Kubernetes: 389 DS, Samba, re
 test-charts: ## run the Helm chart tests that do not need a cluster (requires Go 1.21 or micromamba)
 	@.ci/need cargo cc
 	@tests/cluster/build.sh helm helm3
-	@BINDPROXY_E2E_LACKS="cluster injection" $(SUITE) charts --features kubernetes -- $(ARGS)
+	@BINDPROXY_E2E_LACKS="cluster injection" cargo test --locked --workspace --features kubernetes --test charts -- $(ARGS)
 
 test-package: ## test the Debian package under systemd, including an upgrade from the previous release and a rollback (BINARIES; requires root)
 	@.ci/need cargo cc cargo-deb
@@ -95,12 +98,12 @@ release-check: ## run all checks that are too long for CI, continuing after fail
 simulation: ## run the simulations with seeds based on today's date (SEEDS=100000 sets the count, FROM=20270115000000 the first seed)
 	@.ci/need cargo cc
 	@BINDPROXY_SIMULATION_SEEDS=$(or $(SEEDS),100000) BINDPROXY_SIMULATION_FIRST=$(or $(FROM),$(shell date +%Y%m%d)000000) \
-	  cargo test --locked --release --package bindproxy-tests --test simulation promises_hold -- --nocapture
-	@$(if $(FROM),,cargo test --locked --release --package bindproxy-tests --test simulation slow::faults_ -- --ignored)
+	  $(LONG_TEST) --release --package bindproxy-tests --features slow --test simulation promises_hold -- --nocapture
+	@$(if $(FROM),,$(LONG_TEST) --release --package bindproxy-tests --features slow --test simulation slow::faults_ -- --ignored)
 
 exhaustive: ## verify the soft lockout guarantees for every ordering of steps, every directory type, and thresholds from 2 to 5
 	@.ci/need cargo cc
-	@BINDPROXY_EXHAUSTIVE_LARGE=1 cargo test --locked --release --package bindproxy-core --lib exhaustive -- --nocapture --include-ignored
+	@BINDPROXY_EXHAUSTIVE_LARGE=1 $(LONG_TEST) --release --package bindproxy-core --lib exhaustive -- --nocapture --include-ignored
 
 mutants: ## mutate each decision rule, and fail if no test detects it (ITERATE=1 retries only the missed mutants)
 	@.ci/need cargo cc cargo-mutants

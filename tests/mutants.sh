@@ -5,7 +5,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-export CARGO_PROFILE_DEV_DEBUG=0 CARGO_PROFILE_TEST_DEBUG=0 PROPTEST_RNG_SEED=1
+export CARGO_PROFILE_DEV_DEBUG=0 CARGO_PROFILE_TEST_DEBUG=0
+export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(nproc)}
 mutants=(cargo mutants --package bindproxy-core --cargo-arg=--lib --output target --jobs "$(nproc)" --minimum-test-timeout 60)
 
 mkdir -p target

@@ -164,6 +164,7 @@ mod slow {
     }
 
     #[test]
+    #[ignore = "make test-slow"]
     fn argo_cd_shows_a_failed_change_as_degraded_in_any_order_of_the_conditions() {
         for (ready, other, health) in [
             ("Ready=False/ConfigPending", "ConfigApplied=False/Rejected", "Degraded: Rejected"),
@@ -183,6 +184,7 @@ mod slow {
     }
 
     #[test]
+    #[ignore = "make test-slow"]
     fn argo_cd_shows_degraded_only_if_no_server_can_be_used() {
         let wrong_ca = (0, "TLSVerifyFailed");
         for (upstreams, servers, health) in [

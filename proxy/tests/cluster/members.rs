@@ -120,6 +120,7 @@ mod slow {
 
     /// Slow, because the first member waits for the second until its join times out.
     #[tokio::test]
+    #[ignore = "make test-slow"]
     async fn a_new_member_has_all_entries_before_it_serves_and_one_that_leaves_is_not_suspected() {
         let directory = directory().await;
         let files = Arc::new(Scratch::new("members"));

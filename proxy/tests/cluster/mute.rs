@@ -122,6 +122,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "make test-slow"]
     async fn a_member_that_does_not_read_delays_no_client_and_gets_anti_entropy_later() {
         let directory = directory().await;
         let files = Arc::new(Scratch::new("members"));

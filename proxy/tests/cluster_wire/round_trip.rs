@@ -303,6 +303,7 @@ mod slow {
 
         /// As many as fit and not one more, whatever the facts are.
         #[test]
+        #[ignore = "make test-slow"]
         fn facts_are_cut_where_the_frame_ends(facts in vec(facts(), 0..6), budget in 5_000_usize..80_000) {
             let facts = facts.concat();
             let fitting = wire::facts_that_fit(&facts, budget);

@@ -154,6 +154,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[ignore = "make test-slow"]
     fn the_file_of_another_user_does_not_get_the_token() {
         let site = Site::new();
         let [here, target] = ["bindproxy.yaml", "target.yaml"].map(|name| site.folder.path().join(name));
@@ -171,6 +172,7 @@ mod slow {
     }
 
     #[test]
+    #[ignore = "make test-slow"]
     fn a_file_that_the_user_may_not_read_does_not_hide_the_others() {
         let site = Site::new();
         // The other user may not be able to enter the folder of the build.

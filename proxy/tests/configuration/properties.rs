@@ -247,6 +247,7 @@ mod slow {
         /// Whichever value is replaced by whatever, the shape check must find it before serde does. A problem without a
         /// path would be one of serde's.
         #[test]
+        #[ignore = "make test-slow"]
         fn any_wrong_value_is_reported_with_its_path(place in any::<prop::sample::Index>(), value in any_value()) {
             let mut tree = full();
             let mut places = Vec::new();
@@ -259,6 +260,7 @@ mod slow {
         }
 
         #[test]
+        #[ignore = "make test-slow"]
         fn the_hash_does_not_see_order_or_comments(seed in any::<u64>()) {
             let text = shuffled(&full(), seed);
             let loaded = folder().load(&text).unwrap();
@@ -267,6 +269,7 @@ mod slow {
 
         /// Texts that YAML could take for something else come back as they were.
         #[test]
+        #[ignore = "make test-slow"]
         fn a_configuration_is_the_same_after_writing_and_reading_it(
             diagnostic in prop_oneof!["\\PC{1,20}", prop::sample::select(vec!["yes", "null", "~", "0x10", "1e3", "- a", "a: b", "#", " x ", "'", "\"", "[", "true", "0660"]).prop_map(str::to_owned)],
             code in 1_u32..14,

@@ -106,6 +106,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[ignore = "make test-slow"]
     fn files_that_the_kubelet_swaps_take_effect() {
         let (old, new) = (Signer::new("old"), Signer::new("new"));
         let folder = Scratch::new("pod");
@@ -186,6 +187,7 @@ mod slow {
     }
 
     #[test]
+    #[ignore = "make test-slow"]
     fn a_swap_of_either_file_reloads_both() {
         let folder = Scratch::new("pod");
         let admin = free_address();

@@ -116,6 +116,7 @@ mod slow {
 
     /// Waits for the end of a join.
     #[test]
+    #[ignore = "make test-slow"]
     fn statusz_shows_the_active_configuration_and_when_certificates_expire() {
         let folder = Scratch::new("pod");
         furnish(&folder);

@@ -139,7 +139,7 @@ impl fmt::Display for Violation {
         let Self { seed, at, what } = self;
         write!(
             f,
-            "seed {seed}, at {at} ms: {what} (replay: BINDPROXY_SIMULATION_SEED={seed} cargo test --test simulation)"
+            "seed {seed}, at {at} ms: {what} (replay: BINDPROXY_SIMULATION_SEED={seed} cargo test --features slow --test simulation)"
         )
     }
 }

@@ -99,6 +99,7 @@ mod slow {
     /// Somebody guesses all the time, and the owner works. With a limit, he would be stopped before her second login, and
     /// no guess would meet the later ones.
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn the_owner_is_let_in_while_others_guess() {
         let (directory, reading) = start(&[("softLockout", "reserve: 1, extraGuesses: -1"), POLICY]);
         let dn = account("works");
@@ -145,6 +146,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn five_members_count_as_one() {
         let Settled { directory, reader, .. } = Settled::shared();
         // The pods have network namespaces of their own, and cannot reach a directory that listens on 127.0.0.1.

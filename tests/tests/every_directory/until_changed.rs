@@ -90,6 +90,7 @@ mod slow {
 
     /// All TTLs are a second, so only the state of the account can keep the password refused.
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_stale_device_costs_one_failure_for_good() {
         let cache = ("cache", "ttlSeconds: 1, maxTTLSeconds: 1, firstTTLSeconds: 1");
         let (directory, reading) = start(&[cache]);

@@ -203,6 +203,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn logins_work_while_others_leave_their_sasl_exchange_half_done() {
         let (_directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", SMALL).argument("--workers=1"));
         half_done_logins(&proxy, &request::bind_sasl("X-TWO-STEP", None), 14, BOB, BOB_PASSWORD);
@@ -210,6 +211,7 @@ mod slow {
 
     /// Active Directory answers the first steps of NTLM with success.
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn logins_work_while_others_leave_their_ntlm_login_half_done() {
         let user = "CORP\\administrator";
         let directory = ActiveDirectory::start(&[Account::new("administrator", "right")]);

@@ -179,6 +179,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_client_that_hangs_up_at_any_step_of_tls_is_logged_once() {
         let (_directory, proxy) = fixture();
         let closed = |count| proxy.wait_for_metric("bindproxy_connections_closed_total", &[], count);

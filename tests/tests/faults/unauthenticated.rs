@@ -118,6 +118,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn unauthenticated_clients_hold_little_memory() {
         for octets in [1_000_000, 250_000, 65_000] {
             let (_directory, proxy) = fixture();

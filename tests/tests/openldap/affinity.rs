@@ -108,6 +108,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn names_are_shared_out_by_weight() {
         const NAMES: usize = 2_000;
         let directories = directories();

@@ -279,6 +279,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_server_whose_clock_is_ahead_does_not_make_known_failures_look_old() {
         let (slapd, alice) = directory(10, &Settings { clock_lead: 600, ..Settings::default() });
         let files = Scratch::new("elsewhere-clock");
@@ -290,6 +291,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn the_owner_who_tries_a_locked_account_does_not_hide_the_wifi() {
         let (slapd, alice) = directory(3, &Settings::default());
         let proxy = reading(&slapd).section("elsewhere", PLACES).start();

@@ -99,6 +99,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_crowd_neither_hides_guesses_nor_makes_a_typing_error_an_old_password() {
         let slapd = Slapd::start(&Settings::default());
         let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();

@@ -45,6 +45,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn clients_fail_over_from_a_hanging_server_with_default_settings() {
         is_left_while_clients_keep_coming("", 2 * PATIENCE);
     }

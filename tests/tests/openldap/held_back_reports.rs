@@ -212,6 +212,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_password_is_said_to_be_refused_by_the_state_of_its_account_and_not_by_its_ttl() {
         let slapd = directory("1800");
         let reading = Configuration::in_front_of(&slapd.endpoint()).section("directory", "checkSeconds: 1");
@@ -239,6 +240,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn logins_that_lock_their_account_together_are_not_looked_for_elsewhere() {
         const LOGINS: usize = 8;
         let slapd = directory("1800");

@@ -42,6 +42,7 @@ mod slow {
     const HASHED: &str = "{SHA}wqawPxkN+ytKqR+K+NR3qbw0Adw=";
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_password_that_is_set_after_a_referral_works_within_the_first_ttl() {
         let provider = Slapd::start(&Settings { provides_sync: true, ..Settings::default() });
         let accounts =

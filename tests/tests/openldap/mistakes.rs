@@ -134,6 +134,7 @@ mod slow {
 
     /// Self-signed, of version 1, expired, for another name; over each version of TLS.
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_pinned_certificate_is_accepted_whatever_it_is_and_no_other() {
         let mut slapd = Slapd::start(&Settings::default());
         let dn = slapd.add_user("pinned", "right");

@@ -143,6 +143,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_server_that_was_empty_is_read_once_it_has_its_entries() {
         let slapd = Slapd::start(&Settings { is_empty: true, ..Settings::default() });
         let reading = reading(&[(slapd.endpoint(), 0)], PASSWORD);

@@ -70,6 +70,7 @@ mod slow {
 
     /// The proxy refuses the new password because it came too early, but only until the replica has it.
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn with_account_state_a_new_password_is_right_as_soon_as_the_replica_has_it() {
         let provider = Slapd::start(&Settings { provides_sync: true, ..Settings::default() });
         let dn = provider.add_user("early", "old");

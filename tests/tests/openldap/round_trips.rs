@@ -139,6 +139,7 @@ mod slow {
     /// The three logins reuse the newest of the reader account's pooled connections. The typing errors come at once, so
     /// they also need those that have been idle for longer.
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn typing_errors_after_some_logins_take_two_round_trips() {
         let slapd = slapd();
         let accounts = ["a", "b", "c"].map(|user| slapd.add_user(user, "right"));
@@ -155,6 +156,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn no_pause_adds_a_round_trip_to_a_login_that_reads_its_account() {
         let slapd = slapd();
         let [usual, mistyping, new] = ["usual", "mistyping", "new"].map(|user| slapd.add_user(user, "right"));
@@ -178,6 +180,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_read_on_a_connection_that_a_firewall_has_forgotten_is_repeated_and_its_bind_is_sent_once() {
         for (forgotten, reuses_connections) in
             [(Forgotten::Dropped, true), (Forgotten::Reset, true), (Forgotten::Dropped, false)]
@@ -200,6 +203,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn each_kind_of_login_stays_within_its_round_trips_to_a_distant_server() {
         let slapd = slapd();
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
@@ -229,6 +233,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn no_client_waits_for_the_service_accounts_login_at_a_near_server_with_a_slow_hash() {
         /// bcrypt of `reader-password`, at a cost of 10.
         const HASH: &str = "{CRYPT}$2b$10$abcdefghijklmnopqrstuu8MJnpSqnyCfmnItaJ5Gur53GWvsQBAK";
@@ -254,6 +259,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn many_idle_workers_share_their_spare_connections_and_try_a_changed_password_once() {
         let slapd = slapd();
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
@@ -279,6 +285,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn guesses_that_are_answered_before_their_count_lock_nobody() {
         let slapd = slapd();
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
@@ -296,6 +303,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_connection_that_a_firewall_has_forgotten_costs_no_login() {
         let slapd = slapd();
         let dn = slapd.add_user("forgotten", "right");

@@ -77,6 +77,7 @@ mod slow {
 
     /// `BINDPROXY_TESTS_FILTERS=1000000` is the full size, with 64 MB.
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_spray_of_filters_neither_exceeds_the_memory_nor_displaces_a_lookup_in_use() {
         const AT_ONCE: u32 = 50;
         let filters = std::env::var("BINDPROXY_TESTS_FILTERS").map_or(30_000, |number| number.parse::<u32>().unwrap());

@@ -182,6 +182,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn refusing_keeps_a_spray_from_the_accounts_without_a_login_and_lets_the_owners_in() {
         let site = Site::start(Settings::default());
         let proxy = with_soft_lockout(with(&site.slapd, "mode: Refuse"));
@@ -192,6 +193,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn reporting_changes_no_bind_and_names_every_account_that_was_entered() {
         let run = |reports: bool| {
             let site = Site::start(Settings::default());
@@ -216,6 +218,7 @@ mod slow {
 
     /// `BINDPROXY_TESTS_PASSWORDS=1000000` is the full size. The default is more than the proxy counts at a time.
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn random_passwords_do_not_make_the_proxy_forget_a_sprayed_one() {
         let passwords = std::env::var("BINDPROXY_TESTS_PASSWORDS").map_or(18_000, |number| number.parse().unwrap());
         let site = Site::start(Settings::default());

@@ -198,6 +198,7 @@ mod slow {
 
     /// Needs root, whom only a read-only mount keeps from writing.
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_folder_that_cannot_be_written_is_told_before_the_first_write() {
         let site = Site::new(Slapd::shared());
         let folder = site.files.path().display();
@@ -217,7 +218,7 @@ mod slow {
     }
 
     #[test]
-    #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
+    #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
     fn each_release_and_this_build_read_each_other() {
         let slapd = Slapd::shared();
         for release in releases::since("a7f345f") {

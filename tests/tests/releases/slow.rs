@@ -25,7 +25,7 @@ fn expected_hashes(text: &str) -> Vec<String> {
 
 /// The hash covers the release's own defaults, so it also shows that the file means the same there.
 #[test]
-#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
+#[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
 fn a_release_accepts_the_operators_configuration_with_the_expected_hash() {
     for release in releases::all() {
         let program = release.binary();
@@ -46,7 +46,7 @@ fn a_release_accepts_the_operators_configuration_with_the_expected_hash() {
 }
 
 #[test]
-#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
+#[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
 fn the_operator_reads_the_status_of_a_release() {
     for release in releases::all() {
         let program = release.binary();
@@ -79,7 +79,7 @@ cluster: {{name: mail/corp, address: '{peers}', nodeName: corp-0, discovery: {{s
 }
 
 #[test]
-#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
+#[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
 fn explain_gathers_from_a_member_of_each_release_and_answers_it() {
     explain_beside("a7f345f", ["can log in. One device still sends an old password."; 2]);
     // These share the records of accounts, so both members know that the budget is short.
@@ -92,7 +92,7 @@ fn explain_gathers_from_a_member_of_each_release_and_answers_it() {
 }
 
 #[test]
-#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
+#[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
 fn explain_says_that_a_member_of_an_early_release_may_have_forwarded_more() {
     let release = releases::since("a7f345f")[0];
     let slapd = Slapd::start(&Settings::default());
@@ -105,7 +105,7 @@ fn explain_says_that_a_member_of_an_early_release_may_have_forwarded_more() {
 }
 
 #[test]
-#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
+#[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
 fn the_mode_of_a_member_that_does_not_tell_it_is_unknown() {
     let release = releases::since("64a285f")[0];
     let slapd = Slapd::start(&Settings::default());

@@ -183,6 +183,7 @@ mod slow {
     use crate::run_other_seeds;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn no_other_fixed_seed_breaks_a_promise() {
         is_eventful(&run_other_seeds(400, |seed| run(seed, None)));
     }

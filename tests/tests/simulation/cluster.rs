@@ -168,11 +168,13 @@ mod slow {
     use crate::run_other_seeds;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn no_other_fixed_seed_breaks_a_promise() {
         is_eventful(&run_other_seeds(5_000, |seed| run(seed, None)));
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn no_other_fixed_seed_with_state_files_breaks_a_promise() {
         has_restarts(&run_other_seeds(500, |seed| run_with_state_files(seed, None)));
     }

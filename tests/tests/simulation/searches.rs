@@ -14,6 +14,7 @@ mod slow {
     use crate::{EVENTFUL_SEEDS, FIRST_SEEDS, run_other_seeds};
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn no_other_fixed_seed_breaks_a_promise() {
         let sum = run_other_seeds(FIRST_SEEDS + EVENTFUL_SEEDS, |seed| run(seed, None));
         // Runs in which nothing of interest happens would prove nothing.

@@ -90,6 +90,7 @@ mod slow {
     use crate::run_unless_seeds_are_chosen;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn no_other_fixed_seed_breaks_a_promise() {
         is_eventful(&run_unless_seeds_are_chosen(QUICK_SEEDS..2_000, |seed| run(seed, None)));
     }

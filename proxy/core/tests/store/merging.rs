@@ -423,6 +423,7 @@ mod slow {
 
     proptest! {
         #[test]
+        #[ignore = "make test-slow"]
         fn leaves_hold_what_the_tree_sums(
             facts in prop::collection::vec(a_fact(), 1..24), cut in 0..SPAN, leaf in 0..3_u8,
         ) {

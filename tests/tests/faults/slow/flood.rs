@@ -11,6 +11,7 @@ use crate::fixture::fixture;
 const CLIENTS: u32 = 4;
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn a_hundred_thousand_refusals_fill_neither_the_log_nor_the_memory() {
     let (_directory, proxy) = fixture();
     let front = proxy.endpoint();

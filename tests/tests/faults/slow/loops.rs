@@ -37,6 +37,7 @@ fn assert_no_connection_storm(balancer: &Forwarder, front: &Endpoint) {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn a_balancer_that_leads_back_is_detected_and_used_again_once_it_is_fixed() {
     let directory = directory();
     let balancer = Forwarder::start(directory.addr());
@@ -69,6 +70,7 @@ fn a_balancer_that_leads_back_is_detected_and_used_again_once_it_is_fixed() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn two_proxies_that_are_each_others_upstream_detect_the_loop() {
     let directory = directory();
     let (to_second, to_first) = (Forwarder::start(directory.addr()), Forwarder::start(directory.addr()));

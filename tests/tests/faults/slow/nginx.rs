@@ -14,6 +14,7 @@ use crate::fixture::{ALICE, ALICE_PASSWORD, fixture_with};
 const NGINX: &str = "/usr/sbin/nginx";
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn the_address_of_a_client_passes_nginx() {
     packages::require(&[NGINX]);
     let [front, back, secure_front, secure_back] = [(); 4].map(|()| ports::free_address());

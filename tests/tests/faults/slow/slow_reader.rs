@@ -14,6 +14,7 @@ const OCTETS: usize = 2_000;
 const GROWTH_LIMIT: u64 = 12 << 20;
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn a_client_that_does_not_read_does_not_make_the_proxy_buffer_its_answer() {
     let (directory, proxy) = fixture();
     directory.script(|script| {

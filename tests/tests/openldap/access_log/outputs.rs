@@ -82,6 +82,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_stalled_reader_costs_searches_first_and_bounded_memory() {
         let slapd = Slapd::shared();
         let dn = slapd.add_user("access-stalled", "right");
@@ -119,6 +120,7 @@ mod slow {
 
     /// Needs root.
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_disk_that_fills_up_keeps_only_whole_lines() {
         let slapd = Slapd::shared();
         let log = Log::new();

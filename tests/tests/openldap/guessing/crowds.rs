@@ -62,6 +62,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn the_last_of_300_binds_meets_the_lock_of_a_password_backend() {
         let (files, mut failures) = (Scratch::new("saslauthd"), 0);
         saslauthd::start(&files.join("mux"), move |password| {

@@ -101,6 +101,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn her_password_does_not_overtake_the_guesses_before_it() {
         let site = Site::start(&Settings::default());
         let files = Scratch::new("moved-up");
@@ -119,6 +120,7 @@ mod slow {
 
     /// A name without an account is read again after a minute.
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn an_account_is_protected_after_the_access_rule_that_hid_it_is_mended() {
         // Without the right to disclose it, slapd denies that the entry exists.
         let hidden = format!("to dn.base={} by anonymous =x by * none", Slapd::dn("alice"));

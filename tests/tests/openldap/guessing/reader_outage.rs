@@ -155,6 +155,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_first_login_during_the_outage_leaves_her_protected() {
         let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
         outage.begin();
@@ -164,6 +165,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_read_that_fails_before_the_policies_are_known_leaves_her_protected() {
         let mut outage = Outage::prepare(None);
         assert_eq!([RIGHT, "typing error"].map(|password| outage.login(password)), [0, 49]);

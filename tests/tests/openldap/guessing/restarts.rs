@@ -77,7 +77,7 @@ mod slow {
     use super::*;
 
     #[test]
-    #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
+    #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
     fn the_stop_of_an_application_outlives_a_rollback_to_the_last_release_without_applications() {
         let release = releases::since("8871b47")[0];
         let site = Site::start(&Settings::default());
@@ -113,7 +113,7 @@ mod slow {
     }
 
     #[test]
-    #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
+    #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
     fn a_state_file_with_a_prevented_lock_opens_in_the_last_release_without_the_limit() {
         let release = releases::since("64a285f")[0];
         let site = Site::start(&Settings::default());

@@ -45,16 +45,19 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_new_client_logs_in_after_a_balancer_dropped_the_connection() {
         works_after_idle_periods("rested-new", |front, _, dn| log_in(&mut front.connect(), dn));
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_connected_client_logs_in_again_after_a_balancer_dropped_the_connection() {
         works_after_idle_periods("rested-staying", |_, client, dn| log_in(client, dn));
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn an_anonymous_search_works_after_a_balancer_dropped_the_connection() {
         works_after_idle_periods("rested-anonymous", |_, client, _| {
             pool::ask(client, &crowd::read(SUFFIX, "o"), &[]).end

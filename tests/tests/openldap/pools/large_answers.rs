@@ -85,6 +85,7 @@ mod slow {
     const SMALL_ENTRIES: usize = 50_000;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_slow_reader_gets_all_of_fifty_thousand_small_entries() {
         let settings = Settings { entries: slapd::listed_people(SMALL_ENTRIES, 200), ..Settings::default() };
         let slapd = Slapd::start(&settings);
@@ -97,11 +98,13 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn an_anonymous_client_reads_a_large_answer_whole() {
         photos_are_read_whole("", anonymous);
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_client_that_shares_reads_a_large_answer_whole() {
         photos_are_read_whole(SAME_CREDENTIALS, logged_in);
     }

@@ -48,11 +48,13 @@ mod slow {
     const CLIENTS: u64 = 200;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn two_hundred_clients_send_16_mib_at_once() {
         send_at_once(CLIENTS, "");
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn the_address_of_the_client_is_added_without_a_copy() {
         send_at_once(40, "tellClientAddress: Always");
     }

@@ -30,6 +30,7 @@ mod slow {
 
     /// A person looks at the first page for a while, and then other people open the list.
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_paged_search_survives_a_pause_of_32_seconds() {
         let pages = as_directly(&fixture::settings(), "", |slapd, front| {
             let (mut readers, mut others) = (Vec::new(), Vec::new());

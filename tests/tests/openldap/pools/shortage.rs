@@ -96,6 +96,7 @@ mod slow {
     const DEFAULT_MAX_CONNECTIONS: isize = 1_000;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn five_thousand_clients_of_one_account_do_not_disturb_two_pools() {
         let slapd = Slapd::start(&fixture::settings());
         let proxy = fixture::proxy(&slapd.endpoint(), "");

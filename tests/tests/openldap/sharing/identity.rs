@@ -104,6 +104,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn five_thousand_clients_of_one_account_share_a_few_connections() {
         let slapd = Slapd::start(&Settings::default());
         let dn = slapd.add_user("mail", "right");

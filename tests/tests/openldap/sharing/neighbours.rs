@@ -64,6 +64,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_client_that_does_not_read_is_cut_off_only_if_others_need_its_connection() {
         let (slapd, dn, everything) = fifty_megabytes();
         let cut_off = |proxy: &Proxy| proxy.metric("bindproxy_shared_backlog_closed_total", &[]);
@@ -102,6 +103,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn anonymous_listings_do_not_wait_for_each_other() {
         let (slapd, dn, everything) = fifty_megabytes();
         let proxy = Configuration::in_front_of(&slapd.endpoint()).argument("--workers=1").start();
@@ -114,6 +116,7 @@ mod slow {
     }
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_forgotten_paged_search_loses_its_place_after_thirty_seconds() {
         let slapd = Slapd::shared();
         let dn = slapd.add_user("forgets-pages", "right");

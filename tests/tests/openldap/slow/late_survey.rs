@@ -25,6 +25,7 @@ impl Script for SlowClock {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn failures_count_for_their_whole_window_after_a_slow_survey() {
     let site = Site::start(&Settings::default());
     site.set_policy(&[("pwdFailureCountInterval", "3")]);

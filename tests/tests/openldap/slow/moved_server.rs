@@ -69,6 +69,7 @@ impl Site {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn logins_follow_it_long_before_the_cached_answer_expires() {
     for (user, swallows) in [("moved-refusing", false), ("moved-swallowing", true)] {
         let site = Site::start(user);
@@ -81,6 +82,7 @@ fn logins_follow_it_long_before_the_cached_answer_expires() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn a_restart_while_the_name_server_is_silent_keeps_the_cached_answer() {
     let site = Site::start("restarted-in-silence");
     site.names.set_manner(Manner::Silent);
@@ -92,6 +94,7 @@ fn a_restart_while_the_name_server_is_silent_keeps_the_cached_answer() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn logins_follow_it_if_the_former_address_accepts_connections_and_closes_them() {
     let name_server = ports::free_loopback(&[53]);
     let names = Names::start(name_server);
@@ -114,6 +117,7 @@ fn logins_follow_it_if_the_former_address_accepts_connections_and_closes_them() 
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn a_logged_in_client_leaves_a_server_that_leaves_the_srv_record() {
     const SERVICE: &str = "_ldap._tcp.corp.test";
     let name_server = ports::free_loopback(&[53]);

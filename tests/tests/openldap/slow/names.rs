@@ -93,6 +93,7 @@ impl Site {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn a_login_works_where_the_c_library_finds_the_directory() {
     let site = Site::start();
     let cases = [
@@ -122,6 +123,7 @@ fn a_login_works_where_the_c_library_finds_the_directory() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn changed_files_need_no_restart() {
     let site = Site::start();
     for (resolv_conf, hosts) in [("nameserver GOOD\n", ""), ("nameserver PUBLIC\n", "DIRECTORY dc.corp.test\n")] {
@@ -140,6 +142,7 @@ fn changed_files_need_no_restart() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn the_last_addresses_stay_in_use_while_dns_fails_but_not_once_the_name_is_gone() {
     let site = Site::start();
     let etc = site.etc("nameserver GOOD\n", "");

@@ -104,6 +104,7 @@ mod slow {
     use super::*;
 
     #[test]
+    #[ignore = "make test-slow"]
     fn a_million_random_passwords_displace_no_sprayed_one_and_the_tables_stay_small() {
         let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(1);
         let (mut sprays, summer) = (Sprays::new(RULES, None), PasswordHash(8));

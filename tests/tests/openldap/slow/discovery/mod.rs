@@ -9,6 +9,7 @@ use site::{ALICE, CLEAR, SOON, SRV, Site, endpoints, log_in_until, upstream_in};
 use crate::reload_command::expect_to_wait;
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn binds_follow_the_weights_of_the_best_priority() {
     let site = Site::of(3);
     site.list(&[(0, 0, 3), (1, 0, 1), (2, 1, 100)]);
@@ -22,6 +23,7 @@ fn binds_follow_the_weights_of_the_best_priority() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn a_server_whose_record_is_gone_gets_no_new_bind_and_loses_its_clients() {
     let site = Site::of(2);
     site.list(&[(0, 0, 1)]);
@@ -39,6 +41,7 @@ fn a_server_whose_record_is_gone_gets_no_new_bind_and_loses_its_clients() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn only_the_clients_of_a_killed_server_notice() {
     let mut site = Site::of(3);
     site.list(&[(0, 0, 1), (1, 0, 1), (2, 0, 1)]);
@@ -65,6 +68,7 @@ fn only_the_clients_of_a_killed_server_notice() {
 
 /// The full ten minutes are in `upstream/discover/listing.rs`.
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn nothing_changes_while_the_name_server_is_dead() {
     let site = Site::of(2);
     site.list(&[(0, 0, 1), (1, 0, 1)]);
@@ -83,6 +87,7 @@ fn nothing_changes_while_the_name_server_is_dead() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn a_target_must_be_in_the_domain_and_in_its_certificate() {
     let site = Site::of(1);
     let ca_file = site.servers[0].authority().ca_file.display();
@@ -108,6 +113,7 @@ fn a_target_must_be_in_the_domain_and_in_its_certificate() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn addresses_that_appear_after_the_start_are_used() {
     let site = Site::of(1);
     let server = &site.servers[0];
@@ -126,6 +132,7 @@ fn addresses_that_appear_after_the_start_are_used() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn a_reload_from_host_to_discover_fails_no_login() {
     let site = Site::of(3);
     site.list(&[(1, 0, 1), (2, 0, 1)]);
@@ -138,6 +145,7 @@ fn a_reload_from_host_to_discover_fails_no_login() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn with_affinity_all_proxies_send_a_name_to_one_endpoint() {
     let site = Site::of(2);
     let names: Vec<_> = (0..30).map(|number| format!("uid=user{number},dc=example,dc=org")).collect();
@@ -153,6 +161,7 @@ fn with_affinity_all_proxies_send_a_name_to_one_endpoint() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn a_mistaken_name_waits_while_the_present_one_is_still_followed() {
     let site = Site::of(2);
     site.list(&[(0, 0, 1)]);
