@@ -84,6 +84,7 @@ fn each_kind_of_login_sends_only_the_expected_operations() {
 }
 
 mod slow {
+    use bindproxy::codec::code::SUCCESS;
     use bindproxy_tests::forwarder::{Forgotten, Forwarder};
     use bindproxy_tests::proxy::Proxy;
     use bindproxy_tests::request;
@@ -92,6 +93,8 @@ mod slow {
     use super::*;
 
     const ROUND_TRIP: Duration = Duration::from_millis(40);
+    /// bcrypt of `reader-password`, at a cost of 10.
+    const SLOW_HASH: &str = "{CRYPT}$2b$10$abcdefghijklmnopqrstuu8MJnpSqnyCfmnItaJ5Gur53GWvsQBAK";
 
     /// Waits for the health check to find, so many times, that the connection which it keeps is alive.
     fn checks(slapd: &Slapd, count: usize) {
@@ -235,9 +238,7 @@ mod slow {
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn no_client_waits_for_the_service_accounts_login_at_a_near_server_with_a_slow_hash() {
-        /// bcrypt of `reader-password`, at a cost of 10.
-        const HASH: &str = "{CRYPT}$2b$10$abcdefghijklmnopqrstuu8MJnpSqnyCfmnItaJ5Gur53GWvsQBAK";
-        let slapd = slapd_with_reader(HASH);
+        let slapd = slapd_with_reader(SLOW_HASH);
         let [first, second, new, mistyping] = ["a", "b", "c", "d"].map(|user| slapd.add_user(user, "right"));
         let network = Forwarder::start(slapd.endpoint().socket_address());
         let reading = with_soft_lockout(Configuration::in_front_of(&network.endpoint()).keep_read_limit());
@@ -256,6 +257,32 @@ mod slow {
             slapd.logged(&format!("SRCH base=\"{mistyping}\"")) == 2
         });
         assert_eq!(slapd.failures(&mistyping), 1);
+    }
+
+    #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
+    fn a_short_idle_timeout_does_not_make_an_idle_proxy_repeat_its_logins() {
+        const WORKERS: usize = 16;
+        let slapd = slapd_with_reader(SLOW_HASH);
+        let reader = Slapd::dn("reader");
+        let configuration = Configuration::in_front_of(&slapd.endpoint())
+            .section("softLockout", "")
+            .section("upstreamPolicy", "idleTimeoutSeconds: 5, healthCheck: {enabled: false}")
+            .argument(&format!("--workers={WORKERS}"));
+        let reading = Reading::configured(configuration.keep_read_limit(), &reader, "reader-password");
+        reading.safety();
+        for user in ["a", "b", "c"] {
+            assert_eq!(login(&reading.proxy.endpoint(), &slapd.add_user(user, "right"), "right"), SUCCESS);
+        }
+        let idle = || reading.proxy.metric("bindproxy_upstream_connections", &[("state", "idle")]);
+        wait::until_true("the spare connections", 2 * PATIENCE, || idle() >= WORKERS as f64);
+
+        let before = slapd.binds(&reader);
+        // Three idle timeouts, each of which would replace all spare connections.
+        sleep(Duration::from_secs(18));
+        let logins = slapd.binds(&reader) - before;
+        assert!(logins < WORKERS, "{logins} logins");
+        wait::until_true("one spare connection per worker", PATIENCE, || idle() == WORKERS as f64);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use super::{Need, Pool};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::reader::Reader;
-use crate::upstream::server::Target;
+use crate::upstream::server::{Target, idle_limit};
 
 /// A worker replaces each connection that a read uses, until it has this many idle ones at the server.
 pub(super) const MAX_SPARES_OF_WORKER: usize = 4;
@@ -64,7 +64,7 @@ impl Pool {
         }
     }
 
-    /// Tops up the reader's connections to the servers that get new clients. Called every second.
+    /// Tops up the reader's connections to the servers that get new clients, and keeps them open. Called every second.
     pub fn refill_reader_connections(self: &Rc<Self>, workers: usize) {
         let wanted = spares_of_worker(self.worker, workers);
         let targets = self.routing.targets();
@@ -79,7 +79,12 @@ impl Pool {
     /// the service account logs in concurrently and a changed password would fail several times.
     async fn refill(self: Rc<Self>, reader: Arc<Reader>, wanted: usize) {
         for target in self.routing.targets().iter() {
+            self.keep_readers_open(target, &reader, wanted).await;
             for _ in 0..wanted {
+                // A worker that waited for a turn it does not need could miss its next keepalive.
+                if self.idle_readers(target, &reader) >= wanted || !self.lacks_readers(target, &reader, wanted) {
+                    break;
+                }
                 let _turn = reader.refill_turn.acquire().await;
                 if !self.lacks_readers(target, &reader, wanted) || self.log_reader_in(target, &reader).await.is_none() {
                     break;
@@ -89,6 +94,29 @@ impl Pool {
         self.is_refilling.set(false);
     }
 
+    /// Probes the spare connections that are about to be closed as idle. Those beyond `wanted` are left to expire.
+    async fn keep_readers_open(&self, target: &Arc<Target>, reader: &Arc<Reader>, wanted: usize) {
+        let limit = self.routing.targets().policy.connect_timeout_seconds.duration();
+        for _ in 0..wanted {
+            if !self.lacks_readers(target, reader, wanted) {
+                return;
+            }
+            let expiring = self.take_chosen(target, self.now(), |idle| {
+                idle.iter().position(|connection| connection.can_read(reader.id()) && self.needs_keepalive(connection))
+            });
+            let Some(mut connection) = expiring else { return };
+            if connection.probe(limit).await.is_ok() {
+                self.take_back(connection);
+            }
+        }
+    }
+
+    fn needs_keepalive(&self, connection: &UpstreamConnection) -> bool {
+        let now = self.now();
+        let configured = self.routing.targets().policy.idle_timeout_seconds.duration();
+        idle_limit::needs_keepalive(connection.idle_for(now), connection.target.state.keep_idle(configured, now))
+    }
+
     fn lacks_readers(&self, target: &Arc<Target>, reader: &Arc<Reader>, wanted: usize) -> bool {
         let targets = self.routing.targets();
         target.state.addresses.listed().iter().all(|address| address.distance.has_slow_logins())
@@ -96,13 +124,20 @@ impl Pool {
             && targets.reader.as_ref().is_some_and(|current| Arc::ptr_eq(current, reader))
             && targets.is_current(target)
             && targets.takes_new_clients(target)
-            && self.idle_readers(target, reader) < wanted
+            && self.lasting_readers(target, reader) < wanted
             && self.may_add_reader(target, reader)
     }
 
     fn idle_readers(&self, target: &Target, reader: &Reader) -> usize {
         let idle = self.idle.borrow();
         idle.get(&target.name).into_iter().flatten().filter(|connection| connection.can_read(reader.id())).count()
+    }
+
+    /// Returns the number of the reader's idle connections that need no keepalive yet.
+    fn lasting_readers(&self, target: &Target, reader: &Reader) -> usize {
+        let idle = self.idle.borrow();
+        let connections = idle.get(&target.name).into_iter().flatten();
+        connections.filter(|connection| connection.can_read(reader.id()) && !self.needs_keepalive(connection)).count()
     }
 
     fn may_add_reader(&self, target: &Target, reader: &Reader) -> bool {

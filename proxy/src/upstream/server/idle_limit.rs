@@ -14,6 +14,10 @@ const TOLERANCE_DIVISOR: u32 = 5;
 /// How long a learned limit holds. While it is in force, no connection stays idle for long enough to show that it was
 /// wrong or has been raised, so it would otherwise hold for ever.
 const LEARNED_LIMIT_LIFETIME: Duration = Duration::from_secs(3_600);
+/// Spare connections that may stay idle for this long are replaced rarely enough, and need no keepalive.
+const LONG_IDLE_LIMIT: Duration = Duration::from_secs(300);
+/// The pool checks its connections every second, so this leaves it two chances to send a keepalive.
+const KEEPALIVE_MARGIN: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct IdleLimit {
@@ -56,6 +60,14 @@ impl IdleLimit {
     }
 }
 
+/// Returns true if a spare connection needs a probe now, to keep it from being closed at the idle time `limit`.
+///
+/// Each replacement costs a login of the service account. With a short limit, an idle proxy would otherwise keep the
+/// server busy with password hashes and TLS handshakes.
+pub fn needs_keepalive(idle: Duration, limit: Duration) -> bool {
+    limit < LONG_IDLE_LIMIT && idle >= limit.saturating_sub(KEEPALIVE_MARGIN).max(limit / 2)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -73,6 +85,14 @@ mod tests {
     fn two_closes_at_the_same_age_cut_the_idle_timeout_to_four_fifths_of_it_for_an_hour() {
         assert_eq!(kept(&[(100, 60)], 200), 600);
         assert_eq!([200, 3_799, 3_800].map(|second| kept(&[(100, 60), (200, 61)], second)), [48, 48, 600]);
+    }
+
+    #[test]
+    fn a_spare_connection_gets_a_keepalive_just_before_a_short_limit_only() {
+        for (limit, expected) in [(2, Some(1)), (12, Some(10)), (240, Some(238)), (300, None), (600, None)] {
+            let first = (0..limit).find(|idle| needs_keepalive(Duration::from_secs(*idle), Duration::from_secs(limit)));
+            assert_eq!(first, expected, "{limit}");
+        }
     }
 
     #[test]
