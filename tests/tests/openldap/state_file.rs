@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use bindproxy::codec::code::INVALID_CREDENTIALS;
 use bindproxy_tests::process;
 use bindproxy_tests::proxy::{Configuration, Proxy, binary};
 use bindproxy_tests::scratch::Scratch;
@@ -144,6 +145,28 @@ fn every_file_that_cannot_be_read_is_kept_with_its_reason() {
     for (contents, _, kept_as) in cases {
         assert_eq!(site.read(kept_as), contents);
     }
+}
+
+#[test]
+fn a_file_that_cannot_be_set_aside_is_read_rarely_and_written_after_it_is_moved_away() {
+    const FILE_BYTES: usize = 8 << 20;
+    let slapd = Slapd::shared();
+    let site = Site::new(slapd);
+    // With the extension `.unusable`, this name is too long, even for root.
+    let name = "f".repeat(250);
+    let file = site.files.write(&name, vec![0_u8; FILE_BYTES]);
+    let proxy = Site::configured(slapd, &site.files, &name).start();
+    assert!(state_of(&proxy)["writeError"].as_str().unwrap().contains("move it away"));
+    assert_eq!(login(&proxy.endpoint(), &slapd.add_user("state-in-the-way", "right"), "stale"), INVALID_CREDENTIALS);
+
+    std::thread::sleep(Duration::from_secs(7));
+    let counters = std::fs::read_to_string(format!("/proc/{}/io", proxy.process().id())).unwrap();
+    let bytes: usize = counters.lines().find_map(|line| line.strip_prefix("rchar: ")).unwrap().parse().unwrap();
+    // The sixth read is due after half a minute.
+    assert!((1..=5).contains(&(bytes / FILE_BYTES)), "{counters}");
+
+    std::fs::remove_file(&file).unwrap();
+    wait::until_true("a write", PATIENCE, || file.exists() && state_of(&proxy)["writeError"].is_null());
 }
 
 #[test]

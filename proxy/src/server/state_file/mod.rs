@@ -3,6 +3,7 @@
 //! A single proxy restores the file at once, and keeps its counts by day in it too. A member hands it to its node,
 //! which restores it when it joins.
 
+mod backoff;
 mod encrypt;
 mod files;
 pub mod format;
@@ -20,6 +21,7 @@ use rand::RngExt;
 use thiserror::Error;
 use tokio::time::Instant;
 
+use self::backoff::Backoff;
 use self::format::{SealError, Unreadable};
 use crate::config::{Cache, HashKey};
 use crate::gate::{Gate, SavedCounts, Urgency};
@@ -130,16 +132,37 @@ impl StateFile {
     pub(super) async fn run(self: Arc<Self>, settings: Arc<ArcSwap<Settings>>) {
         let mut pause = MIN_WRITE_INTERVAL;
         let mut written_at = Instant::now();
+        let mut backoff = Backoff::default();
+        let mut last_settings = settings.load_full();
         loop {
             tokio::time::sleep(pause).await;
             let (settings, file) = (settings.load_full(), self.clone());
+            if !Arc::ptr_eq(&settings, &last_settings) {
+                // The reload may have changed the path or the key.
+                backoff = Backoff::default();
+                last_settings = settings.clone();
+            }
             if settings.config.cache.state_file.is_none() {
                 self.update(&settings.config.cache, Urgency::Change);
                 continue;
             }
             let began = Instant::now();
             let least = if written_at.elapsed() >= REFRESH_INTERVAL { Urgency::Refresh } else { Urgency::Change };
-            let taken = tokio::task::spawn_blocking(move || file.update(&settings.config.cache, least)).await;
+            let is_due = backoff.is_due(began);
+            let taken = tokio::task::spawn_blocking(move || {
+                let cache = &settings.config.cache;
+                // The error asks the administrator to move the file away, which must take effect without a delay.
+                if !is_due && cache.state_file.as_deref().is_some_and(Path::exists) {
+                    return None;
+                }
+                file.update(cache, least)
+            })
+            .await;
+            if self.taken_over.lock().is_some() {
+                backoff = Backoff::default();
+            } else if is_due {
+                backoff.note_failure(Instant::now());
+            }
             let taken = taken.unwrap_or(Some(Urgency::Change));
             if taken.is_some() {
                 written_at = Instant::now();
