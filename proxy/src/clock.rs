@@ -12,15 +12,13 @@ pub struct Clock {
 
 impl Clock {
     /// Starts a clock whose current tick is one hour, so that "an hour ago" does not underflow.
-    #[expect(clippy::disallowed_methods, reason = "the shell's clock is read here and nowhere else")]
     pub fn start() -> Self {
-        Self { origin: Instant::now() }
+        Self { origin: monotonic() }
     }
 
     /// Returns the current time with full precision, for measurements.
-    #[expect(clippy::disallowed_methods, reason = "the shell's clock is read here and nowhere else")]
     pub fn precise(&self) -> Precise {
-        Precise(Instant::now())
+        Precise(monotonic())
     }
 
     /// Returns the wall-clock time since 1970. Directories stamp failed binds and password changes with it.
@@ -39,13 +37,20 @@ impl Clock {
     }
 }
 
+/// In unit tests, the clock follows tokio's timers, which a test can run in virtual time.
+#[inline]
+#[expect(clippy::disallowed_methods, reason = "the shell's clock is read here and nowhere else")]
+fn monotonic() -> Instant {
+    if cfg!(test) { tokio::time::Instant::now().into_std() } else { Instant::now() }
+}
+
 /// A precise point in time, for measuring durations. Decisions use ticks.
 #[derive(Clone, Copy, Debug)]
 pub struct Precise(Instant);
 
 impl Precise {
     pub fn elapsed(self) -> Duration {
-        self.0.elapsed()
+        monotonic().duration_since(self.0)
     }
 }
 

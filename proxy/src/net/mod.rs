@@ -7,5 +7,7 @@ pub mod outbox;
 pub mod proxy_protocol;
 pub(crate) mod records;
 pub mod resolve;
+#[cfg(test)]
+pub(crate) mod simulated;
 pub mod stream;
 pub mod tunnel;

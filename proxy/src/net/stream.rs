@@ -22,6 +22,8 @@ pub enum Transport {
     ClientTls(Box<tokio_rustls::client::TlsStream<TcpStream>>),
     /// A placeholder while StartTLS replaces the stream.
     Taken,
+    #[cfg(test)]
+    Simulated(super::simulated::Pipe),
 }
 
 /// The result of peeking at a socket.
@@ -45,6 +47,8 @@ impl Transport {
             Self::ServerTls(stream) => Some(stream.get_ref().0),
             Self::ClientTls(stream) => Some(stream.get_ref().0),
             Self::Unix(_) | Self::Taken => None,
+            #[cfg(test)]
+            Self::Simulated(_) => None,
         }
     }
 
@@ -74,6 +78,8 @@ impl Transport {
             Self::ServerTls(stream) => rustix::net::recv(stream.get_ref().0, &mut byte, flags),
             Self::ClientTls(stream) => rustix::net::recv(stream.get_ref().0, &mut byte, flags),
             Self::Taken => return Liveness::Closed,
+            #[cfg(test)]
+            Self::Simulated(pipe) => pipe.peek().map(|length| (length, length)).ok_or(rustix::io::Errno::AGAIN),
         };
         match received {
             Ok((0, _)) => Liveness::Closed,
@@ -128,6 +134,11 @@ macro_rules! delegate {
                 let $stream = Pin::new(&mut **$stream);
                 $call
             }
+            #[cfg(test)]
+            Transport::Simulated($stream) => {
+                let $stream = Pin::new($stream);
+                $call
+            }
             Transport::Taken => Poll::Ready(Err(io::ErrorKind::NotConnected.into())),
         }
     };
@@ -141,6 +152,8 @@ impl AsyncRead for Transport {
             Self::ServerTls(stream) => drop(stream.get_mut().1.read_tls(&mut Wiper)),
             Self::ClientTls(stream) => drop(stream.get_mut().1.read_tls(&mut Wiper)),
             Self::Tcp(_) | Self::Unix(_) | Self::Taken => {}
+            #[cfg(test)]
+            Self::Simulated(_) => {}
         }
         Poll::Ready(read)
     }

@@ -11,15 +11,13 @@ use tokio::sync::oneshot;
 use super::listeners::{Opening, open_when_joined};
 use super::reload::Reloader;
 use super::state_file::StateFile;
-use super::{admission, discovery, status_page};
+use super::{admission, status_page, upkeep};
 use crate::admin;
 use crate::admin::answers::Api;
 use crate::audit::Auditor;
 use crate::cluster::peers::{Alone, Peers};
 use crate::metrics::Removal;
 use crate::relay::probe;
-use crate::upstream::check::checker;
-use crate::upstream::{removed_servers, unpooled_reads};
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
@@ -47,29 +45,11 @@ impl Control {
     pub(super) async fn run(self) {
         let Self { shared, settings, reloader, state_file, admin_socket, page_socket, addresses, opening, stopped } =
             self;
-        let current = settings.clone();
-        tokio::spawn(checker::run(move || current.load().targets.clone(), shared.dialer.clone()));
-        let current = settings.clone();
-        let targets = move || current.load().targets.clone();
-        let (gate, counting) = (shared.gate.clone(), shared.gate.clone());
-        let tell = move |lockout| counting.set_lockout(lockout);
-        let discovering_policy = unpooled_reads::run(targets, shared.dialer.clone(), shared.metrics.clone(), tell);
-        tokio::spawn(async move {
-            // Join the cluster first. Another member may know that the reader account's password is wrong, and if each
-            // new member tried it again, they could lock that account.
-            if let Some(cluster) = gate.cluster() {
-                cluster.joined().await;
-            }
-            discovering_policy.await;
-        });
+        upkeep::start(&shared, &settings, &reloader);
         tokio::spawn(probe::run(reloader.relays(), shared.dialer.clone()));
-        tokio::spawn(reloader.clone().watch());
-        tokio::spawn(discovery::run(settings.clone(), reloader.clone(), shared.dialer.clone()));
         tokio::spawn(sweep_store(shared.clone(), settings.clone()));
         tokio::spawn(expire_devices(shared.clone()));
         tokio::spawn(shared.statistics.clone().count_jointly());
-        tokio::spawn(withdraw_failures(shared.clone(), settings.clone()));
-        tokio::spawn(follow_removed_servers(shared.clone(), settings.clone()));
         tokio::spawn(state_file.clone().run(settings.clone()));
         if let Some(opening) = opening {
             tokio::spawn(open_when_joined(shared.clone(), opening));
@@ -136,41 +116,9 @@ async fn sweep_store(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
     }
 }
 
-async fn follow_removed_servers(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
-    loop {
-        tokio::time::sleep(SWEEP_INTERVAL).await;
-        removed_servers::review(&shared.dialer.routes, &settings.load().targets, shared.clock.now());
-    }
-}
-
 async fn expire_devices(shared: Arc<Shared>) {
     loop {
         tokio::time::sleep(DEVICE_EXPIRY_INTERVAL).await;
         shared.gate.expire_devices();
-    }
-}
-
-/// Withdraws remembered failures whose passwords may be right after all. An empty replica refuses Alice's right
-/// password, and the cache would go on refusing it after the replica has its data. So does a server whose password backend
-/// is down. And a password change whose answer was lost may have set a password that had failed before.
-async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
-    let gate = &shared.gate;
-    loop {
-        tokio::time::sleep(SWEEP_INTERVAL).await;
-        gate.follow_unknown_changes(SWEEP_INTERVAL);
-        let suspects = gate.cache().withdraw_suspects(gate.time().now());
-        shared.metrics.cache().removed(Removal::UpstreamDistrusted, suspects.failures as u64);
-        gate.publish(suspects.effects);
-        let targets = settings.load().targets.clone();
-        let is_any_healthy = targets.has_healthy_server();
-        for target in targets.iter() {
-            let is_distrusted = gate.cache().distrusts(&target.name);
-            for address in target.state.addresses.all() {
-                if let Some(failures) = target.sweep(&address, is_distrusted, is_any_healthy, shared.clock.now()) {
-                    gate.publish(gate.cache().withdraw_failures(&target.name, failures, gate.time().now()));
-                    shared.searches.flush_all();
-                }
-            }
-        }
     }
 }

@@ -11,9 +11,12 @@ mod new_servers;
 mod reload;
 pub(crate) mod reload_socket;
 pub mod run;
+#[cfg(test)]
+mod simulation;
 pub mod state_file;
 mod status_page;
 mod systemd;
+mod upkeep;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

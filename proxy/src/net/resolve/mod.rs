@@ -64,6 +64,10 @@ impl Resolver {
             // RFC 6761 section 6.3: `localhost` is never looked up at a name server, and works without /etc/hosts.
             return Ok(vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()]);
         }
+        #[cfg(test)]
+        if let Some(found) = super::simulated::with(|network| network.addresses(host)) {
+            return Ok(found);
+        }
         let hosts = self.system.hosts();
         if let Some(listed) = hosts.addresses(host) {
             return Ok(listed.to_vec());
@@ -93,6 +97,10 @@ impl Resolver {
 
     /// Returns the SRV records of a full name.
     pub async fn service_records(&self, name: &str, limit: Duration) -> Records<Service> {
+        #[cfg(test)]
+        if let Some(found) = super::simulated::with(|network| network.services()) {
+            return found;
+        }
         let read = |data: &RData| {
             let RData::SRV(record) = data else { return None };
             let host = record.target.to_ascii().trim_end_matches('.').to_ascii_lowercase();
@@ -103,6 +111,10 @@ impl Resolver {
 
     /// Returns the A and the AAAA records of a full name.
     pub async fn address_records(&self, name: &str, limit: Duration) -> (Records<IpAddr>, Records<IpAddr>) {
+        #[cfg(test)]
+        if let Some(found) = super::simulated::with(|network| network.addresses(name)) {
+            return (Records::of(found, Duration::MAX), Records::Empty);
+        }
         if let Some(listed) = self.system.hosts().addresses(name) {
             let of = |is_of_kind: fn(&IpAddr) -> bool| {
                 Records::of(listed.iter().copied().filter(is_of_kind).collect(), Duration::ZERO)

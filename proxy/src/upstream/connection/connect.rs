@@ -295,6 +295,10 @@ async fn dial(
     let mut last = ConnectError::Timeout(limit);
     for (index, &address) in addresses.iter().enumerate() {
         let address = SocketAddr::new(address, port);
+        #[cfg(test)]
+        if let Some(opened) = crate::net::simulated::with(|network| network.connect(address)) {
+            return opened.map(Transport::Simulated).map_err(|cause| no_socket(address.to_string(), cause, clock));
+        }
         let left = clock.now().until(deadline);
         let share = left / u32::try_from(addresses.len() - index).unwrap_or(u32::MAX);
         last = match tokio::time::timeout(share, call(address, source)).await {

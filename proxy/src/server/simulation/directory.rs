@@ -1,0 +1,214 @@
+//! The simulated servers and DNS. The servers answer health checks and binds as slapd with ppolicy and syncrepl does.
+
+use std::cell::RefCell;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::rc::Rc;
+use std::time::Duration;
+
+use bindproxy_directory::message;
+use tokio::sync::watch;
+
+use super::site::{BASE, Condition, Data, Naming, SERVICE_ACCOUNT, SHARED_NAME, Site, address_of, hostname_of};
+use crate::codec::bind_request::{self, Authentication};
+use crate::codec::frame::Peek;
+use crate::codec::{code, edit, element, oid, op};
+use crate::net::records::{Records, Service};
+use crate::net::simulated::{Network, Pipe};
+
+pub const CORRECT: &str = "correct";
+pub const OLD: &str = "old";
+
+/// A line in a server's log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Logged {
+    /// A bind with a user's correct password has arrived.
+    Login {
+        name: String,
+    },
+    OldPasswordFailed,
+    ServiceAccountFailed {
+        password: u32,
+    },
+}
+
+pub struct Directory {
+    pub site: watch::Sender<Site>,
+    pub log: RefCell<Vec<(usize, Logged)>>,
+}
+
+impl Network for Directory {
+    fn connect(self: Rc<Self>, address: SocketAddr) -> io::Result<Pipe> {
+        let number = (0..).find(|number| address_of(*number) == address.ip()).unwrap();
+        let server = self.site.borrow().servers[number];
+        if server.condition == Condition::Refusing {
+            return Err(io::ErrorKind::ConnectionRefused.into());
+        }
+        let (near, far) = Pipe::pair();
+        let mut site = self.site.subscribe();
+        let connection = Connection { directory: self, number, is_logged_in: false };
+        tokio::task::spawn_local(async move {
+            tokio::select! {
+                biased;
+                _ = site.wait_for(|site| site.servers[number].restarts != server.restarts) => {}
+                () = connection.serve(far) => {}
+            }
+        });
+        Ok(near)
+    }
+
+    fn addresses(&self, host: &str) -> Vec<IpAddr> {
+        let site = self.site.borrow();
+        let named = site.servers.iter().enumerate().filter(|(number, server)| {
+            host == hostname_of(*number) || (host == SHARED_NAME && server.naming == Naming::SharedName)
+        });
+        named.map(|(number, _)| address_of(number)).collect()
+    }
+
+    fn services(&self) -> Records<Service> {
+        let site = self.site.borrow();
+        let mut records = Vec::new();
+        for (number, server) in site.servers.iter().enumerate() {
+            if server.naming == Naming::Discovered && server.is_listed {
+                records.push(Service {
+                    host: hostname_of(number),
+                    port: 389,
+                    priority: site.priority_of(number),
+                    weight: 1,
+                });
+            }
+        }
+        Records::of(records, Duration::from_secs(site.dns_ttl_seconds))
+    }
+}
+
+struct Connection {
+    directory: Rc<Directory>,
+    number: usize,
+    is_logged_in: bool,
+}
+
+impl Connection {
+    async fn serve(mut self, mut pipe: Pipe) {
+        let mut changes = self.directory.site.subscribe();
+        let latency = Duration::from_millis(changes.borrow().latency_milliseconds);
+        while let Some((request, peek)) = pipe.message().await {
+            let Some(tag) = op::response_to(peek.op) else { continue };
+            let credentials = credentials(&request, &peek);
+            if let Some((name, CORRECT)) = credentials {
+                self.log(Logged::Login { name: name.to_owned() });
+            }
+            if !latency.is_zero() {
+                tokio::time::sleep(latency).await;
+            }
+            let base = search_base(&request, &peek);
+            let responding = changes.wait_for(|site| match site.servers[self.number].condition {
+                Condition::Up | Condition::Busy => true,
+                Condition::Stalled => base == Some(""),
+                Condition::Silent | Condition::Refusing => false,
+            });
+            let site = responding.await.unwrap().clone();
+            if pipe.is_closed() {
+                return;
+            }
+            let mut controls = Vec::new();
+            let result = match (credentials, base) {
+                (_, Some("")) => send_entry(&pipe, &peek, "", ROOT_DSE),
+                _ if site.servers[self.number].condition == Condition::Busy => code::BUSY,
+                (Some((name, password)), _) => self.bind(&site, name, password, &mut controls),
+                (_, Some(base)) => self.search(&site, base, &pipe, &request, &peek),
+                (None, None) => code::SUCCESS,
+            };
+            // The client counts its remaining pages in the page size, which serves as the next cookie.
+            if let Some(remaining) = page_size(&request, &peek) {
+                controls.push(page_control(0, (remaining > 1).then_some(remaining)));
+            }
+            let operation = message::result(tag, result, b"", self.diagnostic(result).as_bytes(), b"");
+            pipe.send(message::message(peek.message_id, &operation, &controls));
+        }
+    }
+
+    /// A success tells the client which server it has reached.
+    fn diagnostic(&self, result: u32) -> String {
+        if result == code::SUCCESS { self.number.to_string() } else { String::new() }
+    }
+
+    fn bind(&mut self, site: &Site, name: &str, password: &str, controls: &mut Vec<Vec<u8>>) -> u32 {
+        self.is_logged_in = false;
+        if name.is_empty() {
+            return code::SUCCESS;
+        }
+        if site.servers[self.number].data != Data::Complete {
+            return code::INVALID_CREDENTIALS;
+        }
+        controls.push(message::password_policy_response(None));
+        if name == SERVICE_ACCOUNT {
+            let password = password.parse().unwrap();
+            self.is_logged_in = password == site.directory_password;
+            if !self.is_logged_in {
+                self.log(Logged::ServiceAccountFailed { password });
+            }
+        } else if password == OLD {
+            self.log(Logged::OldPasswordFailed);
+        } else {
+            self.is_logged_in = password == CORRECT;
+        }
+        if self.is_logged_in { code::SUCCESS } else { code::INVALID_CREDENTIALS }
+    }
+
+    /// Shows no account, so that the negative cache works by its TTL alone.
+    fn search(&self, site: &Site, base: &str, pipe: &Pipe, request: &[u8], peek: &Peek) -> u32 {
+        let server = site.servers[self.number];
+        let is_subtree = parts(request, peek).nth(1) != Some(&[0]);
+        match server.data {
+            _ if base != BASE || (server.is_closed && !self.is_logged_in) => code::NO_SUCH_OBJECT,
+            Data::Empty => code::NO_SUCH_OBJECT,
+            _ if is_subtree => code::SUCCESS,
+            Data::Partial => send_entry(pipe, peek, BASE, &[]),
+            Data::Complete => send_entry(pipe, peek, BASE, &[("contextCSN", b"1")]),
+        }
+    }
+
+    fn log(&self, line: Logged) {
+        self.directory.log.borrow_mut().push((self.number, line));
+    }
+}
+
+const ROOT_DSE: &[(&str, &[u8])] = &[
+    ("objectClass", b"OpenLDAProotDSE"),
+    ("namingContexts", BASE.as_bytes()),
+    ("supportedControl", oid::PASSWORD_POLICY),
+];
+
+fn send_entry(pipe: &Pipe, peek: &Peek, dn: &str, attributes: &[(&str, &[u8])]) -> u32 {
+    let attributes: Vec<_> =
+        attributes.iter().map(|(name, value)| ((*name).to_owned(), vec![value.to_vec()])).collect();
+    pipe.send(message::message(peek.message_id, &message::search_entry(dn, &attributes), &[]));
+    code::SUCCESS
+}
+
+pub fn page_control(size: u8, cookie: Option<u8>) -> Vec<u8> {
+    let length = u8::from(cookie.is_some());
+    let mut value = vec![element::SEQUENCE, 5 + length, element::INTEGER, 1, size, element::OCTET_STRING, length];
+    value.extend(cookie);
+    message::control(oid::PAGED_RESULTS, true, Some(&value))
+}
+
+fn page_size(request: &[u8], peek: &Peek) -> Option<u8> {
+    let (_, controls) = edit::split(request, peek).ok()?;
+    Some(controls.find(oid::PAGED_RESULTS)?.value?[4])
+}
+
+fn parts<'a>(request: &'a [u8], peek: &Peek) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+    element::each(element::take(&mut &request[peek.op_offset..]).unwrap().body).map(|part| part.body)
+}
+
+fn search_base<'a>(request: &'a [u8], peek: &Peek) -> Option<&'a str> {
+    str::from_utf8(parts(request, peek).next().filter(|_| peek.op == op::SEARCH_REQUEST)?).ok()
+}
+
+fn credentials<'a>(request: &'a [u8], peek: &Peek) -> Option<(&'a str, &'a str)> {
+    let bind = bind_request::parse(request, peek).ok()?;
+    let Authentication::Simple(password) = bind.authentication else { return None };
+    Some((str::from_utf8(bind.name).ok()?, str::from_utf8(password).ok()?))
+}

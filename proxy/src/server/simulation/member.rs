@@ -1,0 +1,81 @@
+//! One proxy, with its worker and its background tasks on the simulation's event loop.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use bindproxy_core::store::{BindCache, HashKey};
+use tokio::sync::mpsc;
+
+use super::client::Client;
+use super::site::address_of;
+use crate::clock::Clock;
+use crate::cluster::clock::ClusterClock;
+use crate::config::{ListenerTls, Loaded};
+use crate::metrics::Metrics;
+use crate::net::simulated::Pipe;
+use crate::net::stream::Transport;
+use crate::relay::Relays;
+use crate::server::reload::Reloader;
+use crate::server::{coordinate_reader, upkeep};
+use crate::session::Session;
+use crate::session::listener::ListenerContext;
+use crate::upstream::server::addresses::Address;
+use crate::worker::settings::{self, Settings};
+use crate::worker::{Shared, Worker, WorkerHandle};
+
+pub struct Member {
+    worker: Rc<Worker>,
+    listener: Arc<ListenerContext>,
+    pub settings: Arc<ArcSwap<Settings>>,
+}
+
+impl Member {
+    /// A member shares the negative cache and the leases of its `peer`, as if gossip took no time.
+    pub async fn start(loaded: &Loaded, peer: Option<&Self>) -> Self {
+        let metrics = Metrics::new(&["ldap".to_owned()], &[]);
+        let key = HashKey::from_bytes([7; 32]);
+        let first = Settings::build(loaded, &metrics, None).unwrap();
+        let relays = Arc::new(Relays::build(loaded, &metrics).unwrap());
+        let cache = BindCache::new(loaded.config.cache.max_entries, settings::policy(loaded, &key));
+        let clock = peer.map_or_else(Clock::start, |peer| peer.worker.shared.clock);
+        let mut shared = Shared::new(clock, cache, ClusterClock::alone(clock), metrics, 1);
+        if let Some(peer) = peer {
+            Arc::get_mut(&mut shared).unwrap().gate = peer.worker.shared.gate.clone();
+        }
+        let first = first.discovered(&shared.dialer).await;
+        coordinate_reader(&first, &shared);
+        let settings = Arc::new(ArcSwap::from(first));
+        let reloader = Arc::new(Reloader::new(shared.clone(), settings.clone(), relays, key, None, loaded));
+        let (inbox, orders) = mpsc::unbounded_channel();
+        assert!(shared.workers.set(vec![WorkerHandle { inbox, sessions: Arc::default() }]).is_ok());
+        let worker = Worker::new(0, shared.clone(), settings.load_full(), Arc::default());
+        tokio::task::spawn_local(worker.clone().run(orders));
+        upkeep::start(&shared, &settings, &reloader);
+        let listener = Arc::new(ListenerContext {
+            name: "ldap".into(),
+            position: Some(0),
+            tls: ListenerTls::Disabled,
+            require_tls: false,
+            cache_mode: None,
+            proxy_protocol: None,
+            relay: None,
+            metrics: shared.metrics.listener("ldap"),
+        });
+        Self { worker, listener, settings }
+    }
+
+    pub fn connect(&self) -> Client {
+        let (near, far) = Pipe::pair();
+        let session = Session::new(self.worker.clone(), self.listener.clone(), Transport::Simulated(far), None);
+        tokio::task::spawn_local(session.run());
+        Client(near)
+    }
+
+    /// Returns the proxy's record of a server that may get new clients.
+    pub fn address(&self, server: usize) -> Option<Arc<Address>> {
+        let settings = self.settings.load();
+        let mut addresses = settings.targets.iter().flat_map(|target| target.state.addresses.listed());
+        addresses.find(|address| address.socket.is_some_and(|socket| socket.ip() == address_of(server)))
+    }
+}

@@ -1,0 +1,244 @@
+//! The failover guarantees, judged by the true state of the site, the servers' logs, and what clients see.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::client::Response;
+use super::directory::Logged;
+use super::run::Run;
+use super::site::{Condition, Data, Event, Site};
+use crate::codec::code;
+
+/// The documented time in which the proxy follows any change.
+const FAILOVER_SECONDS: u64 = 30;
+/// Enough for the checks that find a server empty.
+const DETECTION_SECONDS: u64 = 18;
+const UNLISTED_SECONDS: u64 = 300;
+/// A pause lasts until 25 s after the start of the last answered check, so at least this long.
+const PAUSE_SECONDS: u64 = 17;
+const TEST_LOGIN_INTERVAL_SECONDS: u64 = 55;
+
+#[derive(Debug)]
+pub enum Violation {
+    UnansweredRequestImprovedHealth,
+    BindAtEmptyServer,
+    CorrectPasswordRejected,
+    LoginFailedBesideHealthyServer,
+    ClientLostHealthyServer,
+    ClientStayedTooLong,
+    ValidChangeWaits,
+    ServiceAccountFailedAgain,
+    OldPasswordFailedAgain,
+}
+
+pub struct Login {
+    pub name: String,
+    pub began: u64,
+    pub response: Response,
+}
+
+/// For how many seconds each condition has held at a server without interruption.
+#[derive(Clone, Copy, Default)]
+struct History {
+    /// It is up and complete, and the saved files let a health check see that.
+    valid: u64,
+    /// The same, with the active configuration.
+    healthy: u64,
+    in_use: u64,
+    configured: u64,
+    removed: u64,
+    unlisted: u64,
+    within_five_minutes: u64,
+    visibly_empty: u64,
+    failing: u64,
+    without_long_fault: u64,
+    without_long_silence: u64,
+}
+
+/// The failures of one password of the service account.
+#[derive(Default)]
+struct Rejections {
+    servers: BTreeSet<usize>,
+    failures: usize,
+}
+
+pub struct Oracle {
+    pub now: u64,
+    site: Site,
+    histories: Vec<History>,
+    last_event: u64,
+    waiting: u64,
+    /// A new password file waits with a change of the servers.
+    active_password: u32,
+    /// Each empty server, with a complete one that the proxy has had time to compare it with.
+    known_empty: BTreeSet<(usize, usize)>,
+    test_logins: Vec<(usize, u64, String)>,
+    rejections: BTreeMap<u32, Rejections>,
+    old_password_allowance: usize,
+}
+
+fn count(seconds: &mut u64, holds: bool, step: u64) {
+    *seconds = if holds { *seconds + step } else { 0 };
+}
+
+impl Oracle {
+    pub fn new(site: Site) -> Self {
+        Self {
+            now: 0,
+            histories: vec![History::default(); site.servers.len()],
+            last_event: 0,
+            waiting: 0,
+            active_password: site.saved_password,
+            known_empty: BTreeSet::new(),
+            test_logins: Vec::new(),
+            rejections: BTreeMap::new(),
+            old_password_allowance: 1,
+            site,
+        }
+    }
+
+    pub fn note_event(&mut self, event: Event, run: &Run) {
+        self.site = run.site();
+        self.last_event = self.now;
+        if matches!(event, Event::Add(_) | Event::Remove(_) | Event::Rename) {
+            self.waiting = 0;
+        }
+        if let Event::Remove(_) = event {
+            self.old_password_allowance += 1;
+        }
+        self.update(run, 0);
+    }
+
+    pub fn tick(&mut self, run: &Run) -> Result<(), Violation> {
+        self.now += 1;
+        self.update(run, 1);
+        for (empty, _) in &self.known_empty {
+            if run.members.iter().filter_map(|member| member.address(*empty)).any(|it| !it.lacks_entries()) {
+                return Err(Violation::UnansweredRequestImprovedHealth);
+            }
+        }
+        let has_valid_server = self.histories.iter().any(|it| it.valid.min(it.configured) > FAILOVER_SECONDS);
+        if self.waiting > FAILOVER_SECONDS && has_valid_server { Err(Violation::ValidChangeWaits) } else { Ok(()) }
+    }
+
+    fn can_log_in(&self) -> bool {
+        self.site.has_service_account && self.active_password == self.site.directory_password
+    }
+
+    fn update(&mut self, run: &Run, step: u64) {
+        let is_applied = run.is_applied();
+        count(&mut self.waiting, !is_applied, step);
+        if is_applied && self.now > self.last_event + 4 {
+            self.active_password = self.site.saved_password;
+        }
+        let can_log_in = self.can_log_in();
+        for (number, (server, it)) in self.site.servers.iter().zip(&mut self.histories).enumerate() {
+            let is_up = server.condition == Condition::Up;
+            let works = is_up && server.data == Data::Complete;
+            let is_valid = works && server.is_listed && (!server.is_closed || self.site.has_correct_password());
+            count(&mut it.valid, is_valid, step);
+            count(&mut it.healthy, works && (!server.is_closed || can_log_in), step);
+            count(&mut it.in_use, run.members.iter().all(|member| member.address(number).is_some()), step);
+            count(&mut it.configured, server.is_configured, step);
+            count(&mut it.removed, !server.is_configured && is_applied, step);
+            let is_unlisted = !server.is_listed || (it.in_use == 0 && it.unlisted > 0);
+            count(&mut it.unlisted, is_unlisted, step);
+            count(&mut it.within_five_minutes, it.unlisted < UNLISTED_SECONDS, step);
+            count(&mut it.visibly_empty, is_up && server.data != Data::Complete && (!server.is_closed), step);
+            // A recovery that is shorter than the interval of the checks may go unnoticed.
+            let is_failing = !is_up || (it.failing > 0 && it.healthy < 10);
+            count(&mut it.failing, is_failing, step);
+            count(&mut it.without_long_fault, it.failing < PAUSE_SECONDS, step);
+            let is_long_silent = server.condition == Condition::Silent && it.failing >= PAUSE_SECONDS;
+            count(&mut it.without_long_silence, !is_long_silent, step);
+        }
+        for (empty, own) in self.histories.iter().enumerate() {
+            for (complete, other) in self.histories.iter().enumerate() {
+                let witness = self.site.servers[complete];
+                let has_entries = witness.data == Data::Complete && witness.condition != Condition::Refusing;
+                let is_comparable = has_entries && (!witness.is_closed || can_log_in);
+                let both_in_use = own.in_use.min(other.in_use);
+                if self.site.servers[empty].data == Data::Complete || !is_comparable || both_in_use == 0 {
+                    self.known_empty.remove(&(empty, complete));
+                } else if own.visibly_empty.min(other.healthy).min(both_in_use) >= DETECTION_SECONDS {
+                    self.known_empty.insert((empty, complete));
+                }
+            }
+        }
+        self.rejections.retain(|_, it| it.servers.iter().any(|server| self.site.servers[*server].is_configured));
+    }
+
+    pub fn check_log(&mut self, server: usize, line: Logged) -> Result<(), Violation> {
+        match line {
+            Logged::Login { name } => return self.check_bind(server, name),
+            Logged::OldPasswordFailed => {
+                self.old_password_allowance =
+                    self.old_password_allowance.checked_sub(1).ok_or(Violation::OldPasswordFailedAgain)?;
+            }
+            Logged::ServiceAccountFailed { password } => {
+                let rejections = self.rejections.entry(password).or_default();
+                rejections.servers.insert(server);
+                rejections.failures += 1;
+                // The preferred server has one attempt, and all others share another.
+                if rejections.failures > 2 {
+                    return Err(Violation::ServiceAccountFailedAgain);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn check_bind(&mut self, server: usize, name: String) -> Result<(), Violation> {
+        let witnesses = self.known_empty.iter().filter(|(empty, _)| *empty == server);
+        let mut slow: Vec<_> = witnesses.map(|(_, complete)| self.histories[*complete]).collect();
+        slow.retain(|it| it.without_long_silence > PAUSE_SECONDS);
+        if slow.is_empty() {
+            return Ok(());
+        }
+        // Unless the service account confirms it, a server that looks empty may only hide its entries. During a long fault,
+        // each member may test that with one login per minute, whose rejection the client must not see.
+        let is_confirmed =
+            self.can_log_in() && self.site.directory_password == 0 && self.site.servers[server].data == Data::Empty;
+        let is_long_fault = slow.iter().all(|it| it.without_long_fault <= PAUSE_SECONDS);
+        let recent =
+            self.test_logins.iter().filter(|it| it.0 == server && self.now - it.1 < TEST_LOGIN_INTERVAL_SECONDS);
+        if is_confirmed || !is_long_fault || recent.count() >= self.site.members {
+            return Err(Violation::BindAtEmptyServer);
+        }
+        self.test_logins.push((server, self.now, name));
+        Ok(())
+    }
+
+    pub fn check_login(&self, login: &Login) -> Result<(), Violation> {
+        let was_test = self.test_logins.iter().any(|(_, _, name)| *name == login.name);
+        let is_settled = login.began > self.last_event + FAILOVER_SECONDS;
+        // A server that has proven that it hides its entries looks the same after it has lost them.
+        let is_undetectable =
+            self.site.servers.iter().any(|it| it.is_closed && it.data != Data::Complete) && !self.can_log_in();
+        match login.response {
+            Response::Success(_) => Ok(()),
+            Response::Error(code::INVALID_CREDENTIALS) if was_test => Err(Violation::CorrectPasswordRejected),
+            _ if is_settled && self.has_healthy_server() && !is_undetectable => {
+                Err(Violation::LoginFailedBesideHealthyServer)
+            }
+            Response::Error(_) | Response::Disconnected => Ok(()),
+        }
+    }
+
+    fn has_healthy_server(&self) -> bool {
+        self.histories.iter().any(|it| it.healthy.min(it.in_use) > FAILOVER_SECONDS)
+    }
+
+    pub fn check_client(&self, server: usize, is_connected: bool) -> Result<(), Violation> {
+        let it = self.histories[server];
+        let must_stay = it.healthy.min(it.configured).min(it.within_five_minutes) >= FAILOVER_SECONDS.min(self.now);
+        let is_settled = self.now > self.last_event + FAILOVER_SECONDS;
+        let has_failed = is_settled && self.site.servers[server].condition != Condition::Up && it.configured > 0;
+        let must_leave =
+            has_failed || it.removed > FAILOVER_SECONDS || it.unlisted > UNLISTED_SECONDS + FAILOVER_SECONDS;
+        match is_connected {
+            false if must_stay => Err(Violation::ClientLostHealthyServer),
+            true if must_leave && self.has_healthy_server() => Err(Violation::ClientStayedTooLong),
+            true | false => Ok(()),
+        }
+    }
+}

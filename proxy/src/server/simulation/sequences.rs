@@ -1,0 +1,149 @@
+//! All short sequences of events, and long ones from seeds.
+//!
+//! `BINDPROXY_SIMULATION_SEED=N` replays one run. `BINDPROXY_SIMULATION_SEEDS=N` runs that many, starting at
+//! `BINDPROXY_SIMULATION_FIRST`, and `BINDPROXY_SIMULATION_EXTRA_EVENTS` extends the short sequences.
+
+use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+
+use super::site::Naming::{Discovered, Own, SharedName};
+use super::site::{Condition, Data, Event, Naming, Site};
+use super::story::Story;
+
+const QUICK_SEEDS: u64 = 30;
+/// Long enough for every guarantee except the five-minute limit to apply.
+const SETTLING_SECONDS: u64 = 40;
+const THREADS: usize = 2;
+
+fn number(variable: &str) -> Option<u64> {
+    std::env::var(format!("BINDPROXY_SIMULATION_{variable}")).ok().map(|text| text.parse().unwrap())
+}
+
+/// Plays all stories, each of which has a label, and reports every violation and the trace of the first.
+fn play_all(stories: &[(String, Story)]) {
+    let failures = parking_lot::Mutex::new(Vec::new());
+    std::thread::scope(|scope| {
+        for part in stories.chunks(stories.len().div_ceil(THREADS)) {
+            scope.spawn(|| {
+                for (label, story) in &*part {
+                    if let Err(report) = story.play() {
+                        println!("{label}: {}", report.lines().next().unwrap());
+                        failures.lock().push(report);
+                    }
+                }
+            });
+        }
+    });
+    let failures = failures.into_inner();
+    assert!(failures.is_empty(), "{} of {} stories failed:\n{}", failures.len(), stories.len(), failures[0]);
+    println!("{} stories passed", stories.len());
+}
+
+/// Returns all sequences of `depth` events that pass `filter`.
+fn sequences(site: &Site, depth: u64, filter: fn(&Event) -> bool) -> Vec<Vec<Event>> {
+    if depth == 0 {
+        return vec![Vec::new()];
+    }
+    let mut all = Vec::new();
+    for event in site.possible_events().into_iter().filter(filter) {
+        for rest in sequences(&site.clone().after(event), depth - 1, filter) {
+            all.push([vec![event], rest].concat());
+        }
+    }
+    all
+}
+
+fn enumerate(site: &Site, is_quiet: bool, depth: u64, filter: fn(&Event) -> bool) {
+    let mut stories = Vec::new();
+    for events in sequences(site, depth + number("EXTRA_EVENTS").unwrap_or(0), filter) {
+        let mut steps: Vec<_> = events.iter().map(|event| (*event, 20)).collect();
+        steps.last_mut().unwrap().1 = SETTLING_SECONDS;
+        stories.push((format!("{events:?}"), Story { site: site.clone(), is_quiet, offset_milliseconds: 0, steps }));
+    }
+    play_all(&stories);
+}
+
+fn is_edit(event: &Event) -> bool {
+    matches!(event, Event::Add(_) | Event::Remove(_) | Event::Omit(_) | Event::List(_) | Event::Rename)
+}
+
+#[test]
+fn guarantees_hold_for_each_event_beside_an_empty_server() {
+    for naming in [Own, SharedName] {
+        enumerate(&Site::of(&[naming; 2]).after(Event::Holds(1, Data::Empty)), false, 1, |_| true);
+    }
+    let partial = Site::of(&[Discovered; 2]).with_service_account().after(Event::Holds(0, Data::Partial));
+    enumerate(&partial, false, 1, |_| true);
+}
+
+#[test]
+fn guarantees_hold_while_dns_omits_servers() {
+    enumerate(&Site::of(&[Discovered; 2]), false, 2, |it| is_edit(it) || matches!(it, Event::Becomes(0, _)));
+}
+
+#[test]
+fn guarantees_hold_while_dns_rotates_quiet_servers() {
+    enumerate(&Site::of(&[Discovered; 2]), true, 3, is_edit);
+}
+
+#[test]
+fn guarantees_hold_for_moves_to_a_server_without_anonymous_access() {
+    let site = Site::of(&[Own; 2]).with_service_account().after(Event::CloseToAnonymous(1));
+    enumerate(&site, false, 2, |it| is_edit(it) || *it == Event::Becomes(0, Condition::Refusing));
+}
+
+#[test]
+fn guarantees_hold_for_edits_with_a_rejected_service_account_password() {
+    let site = Site { members: 2, ..Site::of(&[Own; 3]) }.with_service_account().after(Event::ChangePassword);
+    enumerate(&site, true, 2, is_edit);
+}
+
+fn story_of(seed: u64) -> Story {
+    const LAYOUTS: [&[Naming]; 7] = [
+        &[Own; 2],
+        &[Own; 3],
+        &[Discovered; 2],
+        &[Discovered; 3],
+        &[Discovered, Discovered, Own],
+        &[SharedName; 2],
+        &[SharedName, SharedName, Own],
+    ];
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+    let site = Site {
+        has_priorities: rng.random_bool(0.7),
+        has_service_account: rng.random_bool(0.6),
+        members: if rng.random_bool(0.2) { 2 } else { 1 },
+        latency_milliseconds: *[0, 0, 90].choose(rng).unwrap(),
+        ..Site::of(LAYOUTS.choose(rng).unwrap())
+    };
+    let mut present = site.clone();
+    let mut steps = Vec::new();
+    for _ in 0..rng.random_range(4..=12) {
+        let event = *present.possible_events().choose_weighted(rng, weight).unwrap();
+        present = present.after(event);
+        let outlasts_limit = matches!(event, Event::Omit(_)) && rng.random_bool(0.05);
+        steps.push((event, if outlasts_limit { 340 } else { *[0, 1, 4, 9, 21, 22, 43].choose(rng).unwrap() }));
+    }
+    steps.last_mut().unwrap().1 += SETTLING_SECONDS;
+    Story { site, is_quiet: rng.random_bool(0.1), offset_milliseconds: rng.random_range(0..5_000), steps }
+}
+
+/// Recoveries are more likely than faults, or most stories would end with no working server.
+fn weight(event: &Event) -> u32 {
+    match event {
+        Event::Becomes(_, Condition::Up) => 8,
+        Event::Add(_) | Event::List(_) | Event::ChangePassword => 5,
+        Event::Holds(_, Data::Complete) | Event::Remove(_) | Event::Omit(_) | Event::SavePassword => 3,
+        Event::Holds(_, Data::Empty) | Event::CloseToAnonymous(_) | Event::Rename => 2,
+        Event::Becomes(..) | Event::Holds(_, Data::Partial) | Event::OpenToAnonymous(_) => 1,
+    }
+}
+
+#[test]
+fn guarantees_hold_for_seeded_stories() {
+    let first = number("SEED").or(number("FIRST")).unwrap_or(0);
+    let count = number("SEED").map_or(number("SEEDS").unwrap_or(QUICK_SEEDS), |_| 1);
+    let stories = (first..first + count).map(|seed| (format!("BINDPROXY_SIMULATION_SEED={seed}"), story_of(seed)));
+    play_all(&stories.collect::<Vec<_>>());
+}

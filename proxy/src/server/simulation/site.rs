@@ -1,0 +1,214 @@
+//! The true state of the servers, of DNS, and of the proxy's files.
+
+use std::net::IpAddr;
+
+pub const BASE: &str = "dc=example,dc=org";
+pub const SERVICE_ACCOUNT: &str = "cn=proxy,dc=example,dc=org";
+pub const SHARED_NAME: &str = "ldap.example.org";
+
+/// How the configuration names a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Naming {
+    /// It has its own upstream.
+    Own,
+    /// It is in the SRV records of `discover`.
+    Discovered,
+    /// It is one of the addresses of [`SHARED_NAME`].
+    SharedName,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Condition {
+    Up,
+    Refusing,
+    /// It accepts connections, and answers nothing.
+    Silent,
+    /// It answers only for its rootDSE.
+    Stalled,
+    /// It returns `busy` (51), except for its rootDSE.
+    Busy,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Data {
+    Complete,
+    /// It has its base entry, but no user and no `contextCSN`.
+    Partial,
+    Empty,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Event {
+    Becomes(usize, Condition),
+    Holds(usize, Data),
+    CloseToAnonymous(usize),
+    OpenToAnonymous(usize),
+    Omit(usize),
+    List(usize),
+    Remove(usize),
+    Add(usize),
+    /// Renames all upstreams, and swaps IP addresses and hostnames.
+    Rename,
+    /// Changes the service account's password in the directory.
+    ChangePassword,
+    /// Saves that password in the proxy's file.
+    SavePassword,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Server {
+    pub naming: Naming,
+    pub condition: Condition,
+    pub data: Data,
+    pub is_closed: bool,
+    pub is_listed: bool,
+    pub is_configured: bool,
+    /// A restart closes all connections.
+    pub restarts: u32,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Site {
+    pub servers: Vec<Server>,
+    pub has_priorities: bool,
+    pub has_service_account: bool,
+    pub shares_connections: bool,
+    pub is_renamed: bool,
+    pub directory_password: u32,
+    pub saved_password: u32,
+    pub members: usize,
+    pub latency_milliseconds: u64,
+    pub dns_ttl_seconds: u64,
+    pub cache_ttl_seconds: u64,
+}
+
+pub fn address_of(server: usize) -> IpAddr {
+    [192, 0, 2, u8::try_from(server).unwrap() + 1].into()
+}
+
+pub fn hostname_of(server: usize) -> String {
+    format!("dc{server}.example.org")
+}
+
+impl Site {
+    pub fn of(namings: &[Naming]) -> Self {
+        let servers = namings.iter().map(|&naming| Server {
+            naming,
+            condition: Condition::Up,
+            data: Data::Complete,
+            is_closed: false,
+            is_listed: true,
+            is_configured: true,
+            restarts: 0,
+        });
+        Self {
+            servers: servers.collect(),
+            has_priorities: true,
+            has_service_account: false,
+            shares_connections: false,
+            is_renamed: false,
+            directory_password: 0,
+            saved_password: 0,
+            members: 1,
+            latency_milliseconds: 0,
+            dns_ttl_seconds: 5,
+            cache_ttl_seconds: 3_600,
+        }
+    }
+
+    pub fn with_service_account(self) -> Self {
+        Self { has_service_account: true, ..self }
+    }
+
+    pub fn after(mut self, event: Event) -> Self {
+        match event {
+            Event::Becomes(server, condition) => {
+                self.servers[server].condition = condition;
+                self.servers[server].restarts += u32::from(condition == Condition::Refusing);
+            }
+            Event::Holds(server, data) => {
+                self.servers[server].data = data;
+                self.servers[server].restarts += u32::from(data != Data::Complete);
+            }
+            Event::CloseToAnonymous(server) => self.servers[server].is_closed = true,
+            Event::OpenToAnonymous(server) => self.servers[server].is_closed = false,
+            Event::Omit(server) => self.servers[server].is_listed = false,
+            Event::List(server) => self.servers[server].is_listed = true,
+            Event::Remove(server) => self.servers[server].is_configured = false,
+            Event::Add(server) => self.servers[server].is_configured = true,
+            Event::Rename => self.is_renamed = !self.is_renamed,
+            Event::ChangePassword => self.directory_password += 1,
+            Event::SavePassword => self.saved_password = self.directory_password,
+        }
+        self
+    }
+
+    /// Returns the events that change this site. At least one server stays configured, and one stays listed.
+    pub fn possible_events(&self) -> Vec<Event> {
+        use Condition::{Busy, Refusing, Silent, Stalled, Up};
+        let configured = self.servers.iter().filter(|it| it.is_configured).count();
+        let listed = self.servers.iter().filter(|it| it.naming == Naming::Discovered && it.is_listed).count();
+        let mut events = vec![Event::Rename];
+        if self.has_service_account {
+            events.push(if self.has_correct_password() { Event::ChangePassword } else { Event::SavePassword });
+        }
+        for (number, server) in self.servers.iter().enumerate() {
+            let conditions = [Up, Refusing, Silent, Stalled, Busy].into_iter().filter(|it| *it != server.condition);
+            events.extend(conditions.map(|it| Event::Becomes(number, it)));
+            let data = [Data::Complete, Data::Partial, Data::Empty].into_iter().filter(|it| *it != server.data);
+            events.extend(data.map(|it| Event::Holds(number, it)));
+            events.push(if server.is_closed {
+                Event::OpenToAnonymous(number)
+            } else {
+                Event::CloseToAnonymous(number)
+            });
+            events.extend(match server.naming {
+                Naming::Own if server.is_configured => (configured > 1).then_some(Event::Remove(number)),
+                Naming::Own => Some(Event::Add(number)),
+                Naming::Discovered if server.is_listed => (listed > 1).then_some(Event::Omit(number)),
+                Naming::Discovered => Some(Event::List(number)),
+                Naming::SharedName => None,
+            });
+        }
+        events
+    }
+
+    pub fn has_correct_password(&self) -> bool {
+        self.has_service_account && self.saved_password == self.directory_password
+    }
+
+    pub fn priority_of(&self, server: usize) -> u16 {
+        if self.has_priorities { server.try_into().unwrap() } else { 0 }
+    }
+
+    /// `Affinity` spreads the binds without random numbers, so that a seed replays its run.
+    pub fn configuration(&self) -> String {
+        let strategy = if self.has_priorities { "Priority" } else { "Affinity" };
+        let sharing = if self.shares_connections { "SameCredentials" } else { "WhenNeeded" };
+        let ttl = self.cache_ttl_seconds;
+        let mut text = format!(
+            "listeners: [{{name: ldap, address: '127.0.0.1:0'}}]\n\
+             cache: {{firstTTLSeconds: {ttl}, ttlSeconds: {ttl}, maxTTLSeconds: {ttl}, maxEntries: 10000}}\n\
+             upstreamPolicy: {{strategy: {strategy}, sharing: {{mode: {sharing}, connections: 1, afterMilliseconds: 0}}}}\n\
+             upstreams:\n"
+        );
+        for (number, server) in self.servers.iter().enumerate().filter(|(_, it)| it.is_configured) {
+            let location = match server.naming {
+                Naming::Own if self.is_renamed => format!("host: {}", hostname_of(number)),
+                Naming::Own => format!("host: {}", address_of(number)),
+                _ if self.servers[..number].iter().any(|earlier| earlier.naming == server.naming) => continue,
+                Naming::Discovered => "discover: {srv: _ldap._tcp.example.org}".to_owned(),
+                Naming::SharedName => format!("host: {SHARED_NAME}"),
+            };
+            let name = if self.is_renamed { "renamed" } else { "server" };
+            let priority = self.priority_of(number);
+            text += &format!(
+                "- {{name: {name}{number}, {location}, priority: {priority}, insecureAllowCleartext: true}}\n"
+            );
+        }
+        if self.has_service_account {
+            text += &format!("directory: {{bindDN: '{SERVICE_ACCOUNT}', passwordFile: password}}\n");
+        }
+        text
+    }
+}

@@ -1,0 +1,186 @@
+//! The time limits of removed, unlisted, and stalled servers, and the repeated check of a waiting change.
+
+use super::client::Client;
+use super::client::Response::{self, Success};
+use super::directory::{CORRECT, Logged};
+use super::run::{Run, pass, simulate};
+use super::site::Condition::{Busy, Refusing, Silent, Stalled, Up};
+use super::site::Event::{Add, Becomes, ChangePassword, CloseToAnonymous, Holds, List, Omit, Remove, SavePassword};
+use super::site::Naming::{Discovered, Own};
+use super::site::{BASE, Data, Site};
+
+async fn log_in(run: &Run, member: usize, server: usize) -> Client {
+    let mut client = run.members[member].connect();
+    assert_eq!(client.bind(&format!("uid=app,{BASE}"), CORRECT).await, Success(server));
+    client
+}
+
+#[test]
+fn clients_leave_a_server_that_has_been_unlisted_for_five_minutes_without_interruption() {
+    simulate(Site::of(&[Discovered; 2]), async |run| {
+        let mut client = log_in(run, 0, 0).await;
+        for (event, seconds) in [(Omit(0), 280), (List(0), 10), (Omit(0), 299)] {
+            run.apply(event);
+            pass(seconds).await;
+            assert_eq!(client.search(&[]).await, Success(0));
+        }
+        log_in(run, 0, 1).await;
+        assert_eq!(client.page(0, 9).await, Success(0));
+        pass(15).await;
+        assert!(!client.is_connected(), "a paged search gets no second five minutes");
+    });
+}
+
+#[test]
+fn one_response_with_a_long_ttl_disconnects_no_client() {
+    simulate(Site { dns_ttl_seconds: 3_600, ..Site::of(&[Discovered; 2]) }, async |run| {
+        let client = log_in(run, 0, 0).await;
+        run.apply(Omit(0));
+        pass(310).await;
+        log_in(run, 0, 1).await;
+        run.apply(List(0));
+        pass(310).await;
+        assert!(client.is_connected());
+    });
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Work {
+    Search,
+    SharedSearch,
+    AnonymousSearch,
+    Transaction,
+}
+
+impl Work {
+    async fn step(self, client: &mut Client, step: u8, steps: u8) -> Response {
+        if self == Self::Transaction { client.transact(step, steps).await } else { client.page(step, steps).await }
+    }
+}
+
+/// Removes the server after the first step, and asserts how many steps succeed for each kind of work.
+fn expect_steps_at_removed_server(steps: u8, pause_seconds: u64, expected: u8) {
+    for work in [Work::Search, Work::SharedSearch, Work::AnonymousSearch, Work::Transaction] {
+        let site = Site { shares_connections: work == Work::SharedSearch, ..Site::of(&[Own; 2]) };
+        simulate(site, async |run| {
+            let idle = log_in(run, 0, 0).await;
+            let is_anonymous = work == Work::AnonymousSearch;
+            let mut client = if is_anonymous { run.members[0].connect() } else { log_in(run, 0, 0).await };
+            pass(2).await;
+            let mut done = 0;
+            while done < steps && work.step(&mut client, done, steps).await == Success(0) {
+                if done == 0 {
+                    run.apply(Remove(0));
+                }
+                done += 1;
+                pass(pause_seconds).await;
+                assert!(!idle.is_connected(), "{work:?}");
+            }
+            assert_eq!(done, expected, "{work:?}");
+            assert_eq!(client.is_connected(), is_anonymous && done == steps, "{work:?}");
+        });
+    }
+}
+
+#[test]
+fn a_paged_search_or_transaction_finishes_at_a_removed_server() {
+    expect_steps_at_removed_server(4, 25, 4);
+}
+
+#[test]
+fn a_paged_search_or_transaction_ends_after_30_seconds_without_progress() {
+    expect_steps_at_removed_server(4, 32, 1);
+}
+
+#[test]
+fn a_paged_search_or_transaction_ends_five_minutes_after_the_removal() {
+    expect_steps_at_removed_server(100, 20, 16);
+}
+
+#[test]
+fn a_search_that_begins_after_the_removal_does_not_keep_its_client() {
+    simulate(Site::of(&[Own; 2]), async |run| {
+        let mut client = log_in(run, 0, 0).await;
+        assert_eq!(client.page(0, 50).await, Success(0));
+        run.apply(Remove(0));
+        pass(20).await;
+        assert_eq!(client.page(0, 9).await, Success(0));
+        pass(12).await;
+        assert!(!client.is_connected());
+    });
+}
+
+#[test]
+fn a_standby_that_only_hides_its_entries_takes_over_from_a_primary_that_does_not_recover() {
+    for fault in [Stalled, Busy, Silent, Refusing] {
+        simulate(Site::of(&[Own; 2]).after(CloseToAnonymous(1)), async |run| {
+            pass(20).await;
+            let client = log_in(run, 0, 0).await;
+            run.apply(Becomes(0, fault));
+            pass(30).await;
+            for _ in 0..3 {
+                log_in(run, 0, 1).await;
+            }
+            pass(2).await;
+            assert!(!client.is_connected(), "{fault:?}");
+        });
+    }
+}
+
+fn service_account_failures(run: &Run) -> usize {
+    run.directory.log.borrow().iter().filter(|(_, line)| matches!(line, Logged::ServiceAccountFailed { .. })).count()
+}
+
+/// Returns a site that uses server 0, and has two other servers without anonymous access.
+fn before_move() -> Site {
+    let site = Site { members: 3, cache_ttl_seconds: 30, ..Site::of(&[Own; 3]) }.with_service_account();
+    [Remove(1), Remove(2), CloseToAnonymous(1), CloseToAnonymous(2)].into_iter().fold(site, Site::after)
+}
+
+async fn begin_move(run: &mut Run) {
+    pass(10).await;
+    for member in 0..run.members.len() {
+        log_in(run, member, 0).await;
+    }
+    for event in [Becomes(0, Refusing), Add(1), Add(2), Remove(0)] {
+        run.apply(event);
+    }
+}
+
+#[test]
+fn an_incorrect_password_fails_once_in_the_cluster_however_long_a_change_waits() {
+    simulate(before_move(), async |run| {
+        begin_move(run).await;
+        run.apply(ChangePassword);
+        pass(70).await;
+        run.apply(Remove(2));
+        pass(10).await;
+        assert!(!run.is_applied());
+        run.apply(SavePassword);
+        pass(10).await;
+        assert!(run.is_applied());
+        assert_eq!(service_account_failures(run), 1);
+    });
+}
+
+#[test]
+fn a_move_waits_for_the_data_if_all_servers_hide_their_entries() {
+    let events = [CloseToAnonymous(0), Holds(1, Data::Empty), Holds(2, Data::Empty)];
+    simulate(events.into_iter().fold(before_move(), Site::after), async |run| {
+        begin_move(run).await;
+        pass(20).await;
+        assert!(!run.is_applied());
+        run.apply(Holds(2, Data::Complete));
+        pass(15).await;
+        assert!(run.is_applied());
+    });
+}
+
+#[test]
+fn a_failed_first_check_is_repeated_after_a_second() {
+    simulate(Site::of(&[Own]).after(Becomes(0, Refusing)), async |run| {
+        run.apply(Becomes(0, Up));
+        pass(1).await;
+        assert!(run.members[0].settings.load().targets.iter().all(|it| it.state.health().has_served()));
+    });
+}

@@ -1,0 +1,71 @@
+//! The background tasks that follow the directory servers: health checks, surveys, DNS, and reloads.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+
+use super::discovery;
+use super::reload::Reloader;
+use crate::metrics::Removal;
+use crate::upstream::check::checker;
+use crate::upstream::{removed_servers, unpooled_reads};
+use crate::worker::Shared;
+use crate::worker::settings::Settings;
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Starts the tasks on the current event loop.
+pub(super) fn start(shared: &Arc<Shared>, settings: &Arc<ArcSwap<Settings>>, reloader: &Arc<Reloader>) {
+    let current = settings.clone();
+    tokio::spawn(checker::run(move || current.load().targets.clone(), shared.dialer.clone()));
+    let current = settings.clone();
+    let targets = move || current.load().targets.clone();
+    let (gate, counting) = (shared.gate.clone(), shared.gate.clone());
+    let tell = move |lockout| counting.set_lockout(lockout);
+    let discovering_policy = unpooled_reads::run(targets, shared.dialer.clone(), shared.metrics.clone(), tell);
+    tokio::spawn(async move {
+        // Join the cluster first. Another member may know that the reader account's password is wrong, and if each
+        // new member tried it again, they could lock that account.
+        if let Some(cluster) = gate.cluster() {
+            cluster.joined().await;
+        }
+        discovering_policy.await;
+    });
+    tokio::spawn(reloader.clone().watch());
+    tokio::spawn(discovery::run(settings.clone(), reloader.clone(), shared.dialer.clone()));
+    tokio::spawn(withdraw_failures(shared.clone(), settings.clone()));
+    tokio::spawn(follow_removed_servers(shared.clone(), settings.clone()));
+}
+
+async fn follow_removed_servers(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
+    loop {
+        tokio::time::sleep(SWEEP_INTERVAL).await;
+        removed_servers::review(&shared.dialer.routes, &settings.load().targets, shared.clock.now());
+    }
+}
+
+/// Withdraws remembered failures whose passwords may be right after all. An empty replica refuses Alice's right
+/// password, and the cache would go on refusing it after the replica has its data. So does a server whose password backend
+/// is down. And a password change whose answer was lost may have set a password that had failed before.
+async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
+    let gate = &shared.gate;
+    loop {
+        tokio::time::sleep(SWEEP_INTERVAL).await;
+        gate.follow_unknown_changes(SWEEP_INTERVAL);
+        let suspects = gate.cache().withdraw_suspects(gate.time().now());
+        shared.metrics.cache().removed(Removal::UpstreamDistrusted, suspects.failures as u64);
+        gate.publish(suspects.effects);
+        let targets = settings.load().targets.clone();
+        let is_any_healthy = targets.has_healthy_server();
+        for target in targets.iter() {
+            let is_distrusted = gate.cache().distrusts(&target.name);
+            for address in target.state.addresses.all() {
+                if let Some(failures) = target.sweep(&address, is_distrusted, is_any_healthy, shared.clock.now()) {
+                    gate.publish(gate.cache().withdraw_failures(&target.name, failures, gate.time().now()));
+                    shared.searches.flush_all();
+                }
+            }
+        }
+    }
+}
