@@ -104,6 +104,8 @@ pub mod oid {
     pub const TRANSACTION_SPECIFICATION: &[u8] = b"1.3.6.1.1.21.2";
     /// RFC 5805 section 2.3.
     pub const END_TRANSACTION: &[u8] = b"1.3.6.1.1.21.3";
+    /// The extended operation that starts a transaction (RFC 5805).
+    pub const START_TRANSACTION: &[u8] = b"1.3.6.1.1.21.1";
     /// RFC 2696.
     pub const PAGED_RESULTS: &[u8] = b"1.2.840.113556.1.4.319";
 

@@ -54,5 +54,5 @@ async fn risk_of_cache_only(
     }
     let mut anonymous = loaded.clone();
     anonymous.config.directory = Some(Directory::default());
-    cache_only::lockout_warning(dialer, targets, &*Reader::build(&anonymous, metrics, None)?).await
+    cache_only::lockout_warning(dialer, targets, &*Reader::build(&anonymous, metrics)?).await
 }

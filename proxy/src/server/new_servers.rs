@@ -1,26 +1,33 @@
 //! Asks the directory servers of a changed configuration whether one of them can take over.
 //!
 //! All pods load a change at once, so one typo in `host` would end all logins. The question shares nothing with the
-//! servers in use: no limit, health, metric or cached address. It sends no real password.
+//! servers in use: no limit, health, metric or cached address.
+//!
+//! The check is the regular health check. However, the service account logs in only if no server passes anonymously, and
+//! only at a server of the same directory, so that a mistyped host does not get the password.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bindproxy_core::account::policy_discovery;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use parking_lot::Mutex;
 
 use crate::admin::logins::{LoginProblem, Logins};
-use crate::clock::Clock;
 use crate::config::{Loaded, Upstream};
+use crate::gate::ReaderAccountCoordinator;
 use crate::metrics::Metrics;
 use crate::upstream::check::{self, diagnosis};
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::discover::lookup;
-use crate::upstream::health::view::View;
+use crate::upstream::health::view::{ReaderView, View};
+use crate::upstream::reader::{Reader, ServerChange, Trial};
 use crate::upstream::server::Target;
 use crate::upstream::server::suffixes::different_directories;
 use crate::upstream::targets::Targets;
+use crate::worker::Shared;
 
 /// DNS may list dozens of servers, which all fail for the same reason.
 const MAX_QUOTED_FAULTS: usize = 3;
@@ -42,92 +49,176 @@ impl Servers {
 pub(super) type Answer = Result<(), String>;
 
 /// Returns as soon as one server has passed a health check.
-pub(super) async fn ask(loaded: &Loaded, present: &Targets, clock: Clock) -> Answer {
-    let question = Question { loaded, present, dialer: Dialer::new(clock), metrics: Metrics::new(&[], &[]) };
-    first_answer(loaded.config.upstreams.iter().map(|upstream| question.ask_upstream(upstream)).collect()).await
+pub(super) async fn ask(loaded: &Loaded, present: &Targets, trial: &Trial, shared: &Shared) -> Answer {
+    let question = Question {
+        loaded,
+        present,
+        // A server that has never authenticated a user may itself be the mistake that this change corrects.
+        working: present.with_unlisted().filter(|it| it.state.probation.has_authenticated()).collect(),
+        asked: Mutex::default(),
+        dialer: Dialer::new(shared.clock),
+        metrics: Metrics::new(&[], &[]),
+    };
+    let upstreams = loaded.config.upstreams.iter().map(|upstream| question.ask_upstream(upstream));
+    let Err(obstacles) = first_answer(upstreams.collect()).await else { return Ok(()) };
+    let change = ServerChange::new(loaded, question.asked.lock().iter(), present.reader.as_deref());
+    let mut faults = Vec::new();
+    let mut hiding = Vec::new();
+    for obstacle in obstacles {
+        match obstacle {
+            Obstacle::Fault(fault) => faults.push(fault),
+            Obstacle::ShowsNoEntries { priority, target, view } => hiding.push((priority, target, view)),
+        }
+    }
+    // One login at a time: if a success elsewhere cancelled a login, its failure would count without being remembered.
+    hiding.sort_by_key(|(priority, target, _)| (*priority, target.name.clone()));
+    for (_, target, view) in &hiding {
+        let reader = trial.reader(&change, &question.metrics);
+        if let Some(reader) = &reader {
+            reader.coordinate(Arc::new(ReaderAccountCoordinator(shared.gate.clone())));
+        }
+        let Some(fault) = question.fault_after_login(target, view, reader.as_ref()).await else { return Ok(()) };
+        faults.push(format!("{}: {fault}", target.name));
+    }
+    // The same text at each attempt, or the operator would write the status again and again.
+    faults.sort();
+    faults.truncate(MAX_QUOTED_FAULTS);
+    faults.extend(trial.rejection(&change).filter(|_| !hiding.is_empty()));
+    Err(faults.join("; "))
+}
+
+/// Why a server has not passed the anonymous part of the check.
+enum Obstacle {
+    Fault(String),
+    /// It is empty, or hides its entries from anonymous clients.
+    ShowsNoEntries {
+        priority: u32,
+        target: Arc<Target>,
+        view: View,
+    },
 }
 
 struct Question<'a> {
     loaded: &'a Loaded,
     present: &'a Targets,
+    /// The present servers that the new ones are compared with.
+    working: Vec<&'a Arc<Target>>,
+    asked: Mutex<Vec<Arc<Target>>>,
     dialer: Dialer,
     metrics: Metrics,
 }
 
 impl Question<'_> {
-    async fn ask_upstream(&self, upstream: &Upstream) -> Answer {
-        let mut servers = Endpoints::build(upstream, self.loaded, &self.metrics, None).map_err(|it| it.to_string())?;
-        if let Some(empty) = servers.listing() {
-            let listing = empty.after(lookup::ask(&empty.source).await, self.dialer.clock.now());
-            if listing.servers.is_empty() {
-                return Err(format!("{}: {}", upstream.name, listing.remarks().join("; ")));
-            }
-            servers = servers.with(listing, &self.loaded.config.upstream_policy).map_err(|it| it.to_string())?;
+    async fn ask_upstream(&self, upstream: &Upstream) -> Result<(), Vec<Obstacle>> {
+        let servers = self.servers_of(upstream).await.map_err(|fault| vec![Obstacle::Fault(fault)])?;
+        self.asked.lock().extend(servers.iter().cloned());
+        first_answer(servers.iter().map(|target| self.ask_server(target, upstream.priority)).collect()).await
+    }
+
+    async fn servers_of(&self, upstream: &Upstream) -> Result<Endpoints, String> {
+        let servers = Endpoints::build(upstream, self.loaded, &self.metrics, &[]).map_err(|it| it.to_string())?;
+        let Some(empty) = servers.listing() else { return Ok(servers) };
+        let listing = empty.after(lookup::ask(&empty.source).await, self.dialer.clock.now());
+        if listing.servers.is_empty() {
+            return Err(format!("{}: {}", upstream.name, listing.remarks().join("; ")));
         }
-        first_answer(servers.iter().map(|target| self.ask_server(target)).collect()).await
+        servers.with(listing, &self.loaded.config.upstream_policy).map_err(|it| it.to_string())
     }
 
-    async fn ask_server(&self, target: &Arc<Target>) -> Answer {
-        self.obstacle(target).await.map_or(Ok(()), |fault| Err(format!("{}: {fault}", target.name)))
-    }
-
-    async fn obstacle(&self, target: &Arc<Target>) -> Option<String> {
-        let limit = self.loaded.config.upstream_policy.connect_timeout_seconds.duration();
-        let (root, view) = match check::inspect_anonymously(&self.dialer, target, self.present, limit).await {
-            Ok(inspected) => inspected,
-            Err(error) => {
-                return Some(
-                    diagnosis::diagnose(target, &error).map_or_else(|| error.to_string(), |it| it.public_text),
-                );
-            }
+    async fn ask_server(&self, target: &Arc<Target>, priority: u32) -> Result<(), Vec<Obstacle>> {
+        let obstacle = match self.ask_anonymously(target).await {
+            Ok(None) => return Ok(()),
+            Ok(Some(view)) => Obstacle::ShowsNoEntries { priority, target: target.clone(), view },
+            Err(fault) => Obstacle::Fault(format!("{}: {fault}", target.name)),
         };
-        // A server that has never authenticated a user may itself be the mistake that this change corrects.
-        let working: Vec<_> = self.present.iter().filter(|it| it.state.probation.has_authenticated()).collect();
-        if !working.iter().any(|it| it.endpoint == target.endpoint)
-            && let Some(difference) = difference(target, &view, &working)
-        {
-            return Some(difference);
+        Err(vec![obstacle])
+    }
+
+    /// Returns the view of a server that only the service account can tell from an empty one.
+    async fn ask_anonymously(&self, target: &Arc<Target>) -> Result<Option<View>, String> {
+        let (root, view) =
+            check::inspect(&self.dialer, target, self.present, None, self.limit()).await.map_err(|error| {
+                diagnosis::diagnose(target, &error).map_or_else(|| error.to_string(), |it| it.public_text)
+            })?;
+        let mut needs_login = false;
+        if !self.working.is_empty() && !self.working.iter().any(|it| it.endpoint == target.endpoint) {
+            if self.working.iter().all(|other| is_another_directory(target, other)) {
+                return Err("it holds another directory, with none of the current naming contexts".to_owned());
+            }
+            needs_login = match self.difference(&view) {
+                Some(difference) if view.has_unanswered_base() => return Err(difference),
+                Some(_) => true,
+                None => self.loaded.material.directory_login.is_some() && view.hides_everything(),
+            };
         }
         let is_known = |it: &Arc<Target>| it.endpoint == target.endpoint && it.is_clear_text();
-        if !target.is_clear_text() || self.present.iter().any(is_known) {
-            return None;
+        if target.is_clear_text() && !self.present.iter().any(is_known) {
+            let suffixes = root.as_ref().map(policy_discovery::suffixes).unwrap_or_default();
+            let logins = Logins::of(&self.loaded.config);
+            if let Some(LoginProblem::Failure(problem)) =
+                logins.try_bind(&self.dialer, self.present, target, &suffixes, self.limit()).await
+            {
+                return Err(problem);
+            }
         }
-        let suffixes = root.as_ref().map(policy_discovery::suffixes).unwrap_or_default();
-        match Logins::of(&self.loaded.config).try_bind(&self.dialer, self.present, target, &suffixes, limit).await? {
-            LoginProblem::Failure(problem) => Some(problem),
-            LoginProblem::Warning(_) => None,
+        Ok(needs_login.then_some(view))
+    }
+
+    async fn fault_after_login(
+        &self,
+        target: &Arc<Target>,
+        anonymous: &View,
+        reader: Option<&Reader>,
+    ) -> Option<String> {
+        let mut view = self.standby_view(target);
+        if view.is_none() && reader.is_some() {
+            view = check::inspect(&self.dialer, target, self.present, reader, self.limit())
+                .await
+                .ok()
+                .map(|(_, view)| view);
         }
+        match view {
+            Some(view) if view.shown_bases().next().is_some() && matches!(view.reader, ReaderView::LoggedIn(_)) => {
+                self.difference(&view)
+            }
+            // A login alone proves nothing, because the root DN can log in at an empty server.
+            view => view.and_then(|view| self.difference(&view)).or_else(|| self.difference(anonymous)),
+        }
+    }
+
+    /// Returns what the regular check sees as the service account, if the server is already in use.
+    fn standby_view(&self, target: &Target) -> Option<View> {
+        let standby = self.present.iter().find(|it| it.endpoint == target.endpoint)?;
+        let mut views = standby.state.addresses.listed().into_iter().filter_map(|it| it.health().view().cloned());
+        views.find(|view| matches!(view.reader, ReaderView::LoggedIn(_)) && self.difference(view).is_none())
+    }
+
+    /// Returns why a server with this view cannot authenticate the users of the working servers. Their last answers count
+    /// even if they are down, or an outage would let an empty replica in.
+    fn difference(&self, view: &View) -> Option<String> {
+        let addresses = self.working.iter().flat_map(|server| server.state.addresses.listed());
+        let views: Vec<View> = addresses.filter_map(|address| address.health().answered_view().cloned()).collect();
+        let views: Vec<&View> = views.iter().collect();
+        view.obstacle_to_replacing(&views).filter(|_| !views.is_empty()).map(|diagnosis| diagnosis.to_string())
+    }
+
+    fn limit(&self) -> Duration {
+        self.loaded.config.upstream_policy.connect_timeout_seconds.duration()
     }
 }
 
-/// Returns why `target` cannot authenticate the users of the `working` servers. Their last answers count even if they
-/// are down, or an outage would let an empty replica in.
-fn difference(target: &Target, view: &View, working: &[&Arc<Target>]) -> Option<String> {
-    if let Some(own) = target.state.root_dse.suffixes() {
-        let is_apart = |other: &&Arc<Target>| {
-            let pair = other.state.root_dse.suffixes().map(|other| [("", own.clone()), ("", other)]);
-            pair.is_some_and(|pair| different_directories(&pair).is_some())
-        };
-        if !working.is_empty() && working.iter().all(is_apart) {
-            return Some("it holds another directory, with none of the current naming contexts".to_owned());
-        }
-    }
-    let addresses = working.iter().flat_map(|server| server.state.addresses.listed());
-    let views: Vec<View> = addresses.filter_map(|address| address.health().view_for_replacement().cloned()).collect();
-    let views: Vec<&View> = views.iter().collect();
-    view.obstacle_to_replacing(&views).filter(|_| !views.is_empty()).map(|diagnosis| diagnosis.to_string())
+fn is_another_directory(one: &Target, other: &Target) -> bool {
+    let pair = one.state.root_dse.suffixes().zip(other.state.root_dse.suffixes());
+    pair.is_some_and(|(one, other)| different_directories(&[("", one), ("", other)]).is_some())
 }
 
-async fn first_answer(mut questions: FuturesUnordered<impl Future<Output = Answer>>) -> Answer {
-    let mut faults = Vec::new();
+async fn first_answer(
+    mut questions: FuturesUnordered<impl Future<Output = Result<(), Vec<Obstacle>>>>,
+) -> Result<(), Vec<Obstacle>> {
+    let mut all = Vec::new();
     while let Some(answer) = questions.next().await {
-        match answer {
-            Ok(()) => return Ok(()),
-            Err(fault) => faults.push(fault),
-        }
+        let Err(obstacles) = answer else { return Ok(()) };
+        all.extend(obstacles);
     }
-    // The same text at each attempt, or the operator would write the status again and again.
-    faults.sort();
-    faults.truncate(MAX_QUOTED_FAULTS);
-    Err(faults.join("; "))
+    Err(all)
 }

@@ -58,7 +58,7 @@ async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>
         gate.publish(suspects.effects);
         let targets = settings.load().targets.clone();
         let is_any_healthy = targets.has_healthy_server();
-        for target in targets.iter() {
+        for target in targets.with_unlisted() {
             let is_distrusted = gate.cache().distrusts(&target.name);
             for address in target.state.addresses.all() {
                 if let Some(failures) = target.sweep(&address, is_distrusted, is_any_healthy, shared.clock.now()) {

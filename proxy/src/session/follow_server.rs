@@ -13,7 +13,10 @@ use crate::worker::sessions::Phase;
 
 impl Session {
     pub(super) async fn follow_server(&mut self) -> Next {
-        self.client.is_leaving_server = false;
+        self.client.is_leaving_server = self.is_finishing_at_removed_server();
+        if self.client.is_leaving_server {
+            return Next::Continue;
+        }
         if !self.test_connection().await {
             return self.lose_upstream("the directory server does not answer on an open connection");
         }
@@ -36,6 +39,14 @@ impl Session {
         }
         self.link.detach_and_forget_server(&self.worker.pool, &self.operations);
         Next::Continue
+    }
+
+    /// Returns true while a paged search or a transaction keeps the session at a server that was removed.
+    pub(super) fn is_finishing_at_removed_server(&self) -> bool {
+        let Some(Attachment::Own(own, _)) = self.link.attached() else { return false };
+        let Some(route) = own.route() else { return false };
+        let mut open = self.link.paged_searches().chain(self.transactions.progress());
+        open.any(|work| route.lets_finish(work, self.worker.now()))
     }
 
     /// Lets the pool test a failing server on this connection, if the session is idle. Returns false if the connection

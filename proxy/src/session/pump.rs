@@ -85,7 +85,10 @@ impl Session {
         if worker.is_draining() && !matches!(phase, Phase::Working | Phase::Stalled) {
             return Poll::Ready(SessionStep::Commanded(Command::Drain));
         }
-        if self.client.is_leaving_server && !matches!(phase, Phase::Working | Phase::Stalled) {
+        if self.client.is_leaving_server
+            && !matches!(phase, Phase::Working | Phase::Stalled)
+            && !self.is_finishing_at_removed_server()
+        {
             return Poll::Ready(SessionStep::Commanded(Command::FollowServer));
         }
         if self.is_due_to_detach(cx, phase) {

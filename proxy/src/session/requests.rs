@@ -333,7 +333,10 @@ impl Session {
         if self.refuse_as_own_identity(request, peek) {
             return Handled::Done;
         }
-        self.link.note_forwarded(request, peek, class);
+        self.link.note_forwarded(request, peek, class, now);
+        if matches!(class, Class::Own(_)) {
+            self.transactions.note_request(request, peek, now);
+        }
         on_success.sent();
         self.operations.start(Outstanding {
             message_id: peek.message_id,

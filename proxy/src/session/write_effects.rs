@@ -4,8 +4,10 @@ use std::collections::VecDeque;
 
 use bindproxy_core::time::ProcessTick;
 
-use crate::codec::{code, transaction};
+use crate::codec::frame::Peek;
+use crate::codec::{code, extended, oid, op, transaction};
 use crate::gate::{Gate, PasswordChange};
+use crate::upstream::server::route::Progress;
 
 /// The most writes of one session that wait for a commit. An older password change is then followed like one whose answer
 /// was lost.
@@ -38,7 +40,16 @@ pub struct Uncommitted {
 /// A script sets Alice's password in a transaction, and she tries it before the commit. The directory refuses it, and
 /// the proxy remembers that. So her failures must be forgotten at the commit, and not at the answer to the write.
 #[derive(Default)]
-pub struct Transactions(VecDeque<Uncommitted>);
+pub struct Transactions {
+    writes: VecDeque<Uncommitted>,
+    /// Boxed, because most sessions never start a transaction.
+    open: Option<Box<OpenTransactions>>,
+}
+
+struct OpenTransactions {
+    count: u32,
+    progress: Progress,
+}
 
 impl TransactionId {
     fn new(identifier: &[u8]) -> Self {
@@ -94,18 +105,42 @@ impl OnSuccess {
 }
 
 impl Transactions {
-    fn add(&mut self, write: Uncommitted) {
-        if self.0.len() >= MAX_UNCOMMITTED {
-            self.0.pop_front();
+    /// Notes a forwarded request that may start a transaction, or belong to one.
+    pub(super) fn note_request(&mut self, request: &[u8], peek: &Peek, now: ProcessTick) {
+        let name =
+            extended::parse_request(request, peek).ok().filter(|_| peek.op == op::EXTENDED_REQUEST).map(|it| it.oid);
+        let starts = name == Some(oid::START_TRANSACTION);
+        if starts && self.open.is_none() {
+            self.open = Some(Box::new(OpenTransactions { count: 0, progress: Progress::beginning(now) }));
         }
-        self.0.push_back(write);
+        if let Some(open) = &mut self.open
+            && (starts || name == Some(oid::END_TRANSACTION) || transaction::identifier(request, peek).is_some())
+        {
+            open.count = open.count.saturating_add(starts.into());
+            open.progress.last_step = now;
+        }
+    }
+
+    pub(super) fn progress(&self) -> Option<Progress> {
+        self.open.as_ref().map(|open| open.progress)
+    }
+
+    fn add(&mut self, write: Uncommitted) {
+        if self.writes.len() >= MAX_UNCOMMITTED {
+            self.writes.pop_front();
+        }
+        self.writes.push_back(write);
     }
 
     /// Gives each write of a transaction its final result.
     fn end(&mut self, transaction: &TransactionId, result: Option<u32>, gate: &Gate, now: ProcessTick) -> bool {
+        match &mut self.open {
+            Some(open) if open.count > 1 => open.count -= 1,
+            last => *last = None,
+        }
         let (ended, others): (VecDeque<_>, _) =
-            std::mem::take(&mut self.0).into_iter().partition(|write| write.transaction == *transaction);
-        self.0 = others;
+            std::mem::take(&mut self.writes).into_iter().partition(|write| write.transaction == *transaction);
+        self.writes = others;
         let mut has_forgotten = false;
         for write in ended {
             has_forgotten |= write.effect.answered(result, self, gate, now);

@@ -20,5 +20,6 @@ pub(crate) mod routing;
 pub mod select;
 pub mod server;
 pub(crate) mod shared;
+pub(crate) mod succession;
 pub(crate) mod targets;
 pub(crate) mod unpooled_reads;

@@ -6,29 +6,47 @@ use std::sync::Arc;
 use bindproxy_core::time::ProcessTick;
 
 use super::discover::endpoints::Endpoints;
+use super::discover::listing::UNLISTED_GRACE;
 use super::server::route::{Route, Routes, Standing};
 use super::server::{Target, TargetAddress};
 use super::targets::Targets;
 
 /// Updates the standing of all routes. Called every second.
 pub fn review(routes: &Routes, targets: &Targets, now: ProcessTick) {
-    routes.review(|route| match route.standing() {
-        _ if is_allowed(route, targets) => Standing::Current,
-        _ if !has_proven_server(targets) => Standing::Outdated,
-        retired @ Standing::Retired { .. } => retired,
-        Standing::Current | Standing::Outdated => Standing::Retired { since: now },
+    routes.review(|route| {
+        let listed = targets.upstreams().iter().any(|it| it.iter().any(|target| allows(route, it, target)));
+        let unlisted =
+            targets.upstreams().iter().any(|it| it.unlisted().iter().any(|target| allows(route, it, target)));
+        let standing = route.standing();
+        let gone_since = if let Standing::Unlisted { since } = standing { since } else { now };
+        match standing {
+            _ if listed => Standing::Current,
+            _ if unlisted => Standing::Unlisted { since: gone_since },
+            _ if !has_proven_server(targets) => Standing::Outdated,
+            Standing::Retired { .. } => standing,
+            Standing::Current | Standing::Unlisted { .. } | Standing::Outdated => {
+                let is_untrusted = targets.with_unlisted().any(|target| leads_to(route, target));
+                Standing::Retired { since: now, finish_by: (!is_untrusted).then(|| gone_since.after(UNLISTED_GRACE)) }
+            }
+        }
     });
 }
 
 /// Returns a warning for each server that still has connections although the configuration no longer allows them.
 pub fn warnings(routes: &Routes) -> BTreeSet<String> {
     let warning = |route: &Arc<Route>| {
+        let endpoint = &route.target.endpoint;
         let outlook = match route.standing() {
             Standing::Current => return None,
+            Standing::Unlisted { .. } => {
+                return Some(format!(
+                    "connections to {endpoint} are still open, but DNS no longer lists that server; they are closed if it \
+                     fails or stays unlisted for 5 minutes"
+                ));
+            }
             Standing::Outdated => "they stay until a configured server responds",
-            Standing::Retired { .. } => "they are closed when their requests finish",
+            Standing::Retired { .. } => "they are closed when their requests, paged searches, and transactions finish",
         };
-        let endpoint = &route.target.endpoint;
         Some(format!(
             "connections to {endpoint} are still open, but that server was removed or is no longer trusted; {outlook}"
         ))
@@ -42,11 +60,8 @@ fn has_proven_server(targets: &Targets) -> bool {
     targets.iter().any(|it| it.has_answered() && it.state.is_healthy() && it.state.addresses.has_working_one())
 }
 
-fn is_allowed(route: &Route, targets: &Targets) -> bool {
-    targets.is_current(&route.target)
-        || targets.upstreams().iter().any(|upstream| {
-            upstream.iter().any(|target| leads_to(route, target) && is_secure_enough(route, upstream, target))
-        })
+fn allows(route: &Route, upstream: &Endpoints, target: &Arc<Target>) -> bool {
+    Arc::ptr_eq(&route.target, target) || (leads_to(route, target) && is_secure_enough(route, upstream, target))
 }
 
 /// Compares locations and not names, so that renaming an upstream disconnects no client.
@@ -59,7 +74,7 @@ fn leads_to(route: &Route, target: &Target) -> bool {
         }
         TargetAddress::Name(..) | TargetAddress::Socket(_) => route.target.endpoint == target.endpoint,
     };
-    is_named || target.state.addresses.listed().iter().any(|address| address.socket == Some(socket))
+    is_named || target.state.addresses.all().iter().any(|address| address.socket == Some(socket))
 }
 
 fn is_secure_enough(route: &Route, upstream: &Endpoints, target: &Target) -> bool {

@@ -30,8 +30,22 @@ pub enum Tier {
     /// It is still tried, because it may be back. In a rolling restart the second server stops before the checks have
     /// noticed the first one's return, and for some seconds the only running server counts as down.
     Down,
-    /// It answers, but may refuse right passwords. That is worse for a client than waiting, so it comes last.
+    /// It answers, but logins may fail there. That is worse for a client than waiting.
     Sick,
+    /// It rejects correct passwords with result 49. Even the `unavailable` (52) of a stalled server is better.
+    Empty,
+}
+
+impl Tier {
+    fn of_unhealthy(state: &TargetState, now: ProcessTick) -> Self {
+        if state.lacks_entries(now) {
+            Self::Empty
+        } else if state.was_last_seen_sick() {
+            Self::Sick
+        } else {
+            Self::Down
+        }
+    }
 }
 
 #[derive(Clone)]
@@ -66,8 +80,12 @@ impl Targets {
         let config = &loaded.config;
         let mut upstreams = Vec::with_capacity(config.upstreams.len());
         for upstream in &config.upstreams {
-            let old = previous.into_iter().flat_map(Self::upstreams).find(|old| old.configured.name == upstream.name);
-            upstreams.push(Arc::new(Endpoints::build(upstream, loaded, metrics, old.map(Arc::as_ref))?));
+            upstreams.push(Arc::new(Endpoints::build(
+                upstream,
+                loaded,
+                metrics,
+                previous.map_or(&[], Self::upstreams),
+            )?));
         }
         let targets = Self {
             list: Vec::new(),
@@ -75,7 +93,7 @@ impl Targets {
             policy: config.upstream_policy.clone(),
             request_password_policy: config.cache.request_password_policy,
             check_mark,
-            reader: Reader::build(loaded, metrics, previous.and_then(|previous| previous.reader.as_deref())),
+            reader: Reader::build(loaded, metrics),
             lockout: config.lockout_policy.as_ref().map(Lockout::from),
             in_shadow: config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Shadow)),
             ttls: TtlRange {
@@ -96,6 +114,10 @@ impl Targets {
             reader.prefer(best.map(|target| target.name.clone()));
         }
         Arc::new(self)
+    }
+
+    pub fn with_reader(&self, reader: Option<Arc<Reader>>) -> Arc<Self> {
+        Self { reader, ..self.clone() }.with_servers()
     }
 
     /// Returns these upstreams with `after` in the place of `before`, or `None` if `before` is not among them.
@@ -119,6 +141,25 @@ impl Targets {
         self.list.iter()
     }
 
+    /// Iterates over the servers that DNS has recently stopped listing. They keep their clients, but get no new ones.
+    pub fn unlisted(&self) -> impl Iterator<Item = &Arc<Target>> {
+        self.upstreams.iter().flat_map(|upstream| upstream.unlisted())
+    }
+
+    pub fn with_unlisted(&self) -> impl Iterator<Item = &Arc<Target>> {
+        self.iter().chain(self.unlisted())
+    }
+
+    /// Iterates over the servers that get health checks. The address of an unlisted server without clients may belong to
+    /// another machine by now, which must not get the service account's password.
+    pub fn checked(&self) -> impl Iterator<Item = &Arc<Target>> {
+        self.iter().chain(self.unlisted().filter(|target| target.state.addresses.have_connections()))
+    }
+
+    pub fn is_checked(&self, target: &Arc<Target>) -> bool {
+        self.checked().any(|checked| Arc::ptr_eq(checked, target))
+    }
+
     /// Returns the servers that may be tried now, best first. `name` is the name of a bind, see [`Self::affinity_of`].
     pub fn in_order(&self, name: Option<NameHash>, now: ProcessTick) -> Vec<(Arc<Target>, Tier)> {
         let counter = self.list.first().map_or(0, |target| target.state.next_round_robin());
@@ -132,7 +173,7 @@ impl Targets {
         // one.
         for target in self.order(name, counter, |_| true) {
             if !order.iter().any(|(listed, _)| Arc::ptr_eq(listed, target)) {
-                order.push((target.clone(), if target.state.was_last_seen_sick() { Tier::Sick } else { Tier::Down }));
+                order.push((target.clone(), Tier::of_unhealthy(&target.state, now)));
             }
         }
         order.sort_by_key(|(_, tier)| *tier);
@@ -224,6 +265,11 @@ impl Targets {
         self.list.iter().any(|current| Arc::ptr_eq(&current.state, &target.state))
     }
 
+    /// Returns whether the server of `target` is gone, and not merely unlisted.
+    pub fn has_removed(&self, target: &Target) -> bool {
+        !self.with_unlisted().any(|known| Arc::ptr_eq(&known.state, &target.state))
+    }
+
     /// Returns whether a new anonymous client may be sent to `target`. A standby takes none while a server with a
     /// better priority is healthy.
     pub fn takes_new_clients(&self, target: &Arc<Target>) -> bool {
@@ -287,6 +333,11 @@ impl Targets {
         suspects.filter(|target| priority(target) < priority(standby)).min_by_key(|target| priority(target))
     }
 
+    /// Returns the addresses that get binds in preference to an empty server.
+    pub fn complete_addresses(&self, now: ProcessTick) -> Vec<Arc<Address>> {
+        self.iter().flat_map(|target| target.state.addresses.complete(now)).collect()
+    }
+
     /// Tells the servers at which a suffix fails that a client binds with this name. Usually there is none, and then
     /// `now` is not called.
     #[inline]
@@ -301,14 +352,19 @@ impl Targets {
     /// Returns what a session should do about its connection on `route`.
     pub fn advice(&self, route: &Route, opened: ProcessTick, now: ProcessTick) -> Advice {
         let address = &route.address;
-        if let Standing::Retired { since } = route.standing() {
+        if let Standing::Retired { since, finish_by: _ } = route.standing() {
             return Advice::at_removed_server(address.last_heard().max(since), &self.policy.health_check, now);
         }
         if address.is_healthy() {
             return Advice::Stay;
         }
-        let situation =
-            Situation { opened, last_heard: address.last_heard(), is_another_healthy: self.has_serving_server(), now };
+        let last_heard = address.last_heard();
+        // New clients now go to a server that lacks entries, which it may only hide.
+        let is_given_up = address.health().is_long_silent(last_heard, now) && self.complete_addresses(now).is_empty();
+        let is_another_healthy = self.has_serving_server()
+            || (is_given_up
+                && self.iter().any(|it| it.state.lacks_entries(now) && it.state.addresses.has_working_one()));
+        let situation = Situation { opened, last_heard, is_another_healthy, now };
         address.health().advice(situation, &self.policy.health_check)
     }
 
@@ -338,10 +394,12 @@ impl Targets {
         let has_some = |target: &Arc<Target>| {
             let mut used = target.state.addresses.all().into_iter().filter(|address| address.has_connections());
             used.any(|address| {
-                !address.is_healthy() || address.health().has_recent_failure() || self.has_better_than(target, &address)
+                !address.is_healthy()
+                    || address.health().has_recent_failure()
+                    || (self.is_current(target) && self.has_better_than(target, &address))
             })
         };
-        self.list.iter().any(has_some)
+        self.with_unlisted().any(has_some)
     }
 
     pub fn has_healthy_server(&self) -> bool {

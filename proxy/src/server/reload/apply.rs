@@ -9,7 +9,9 @@ use crate::cluster::start::key_ids;
 use crate::config::{Loaded, Material};
 use crate::server::coordinate_reader;
 use crate::upstream::check::refresh::Change;
-use crate::upstream::targets::Targets;
+use crate::upstream::reader::ServerChange;
+use crate::upstream::server::Target;
+use crate::upstream::succession;
 use crate::worker::Order;
 use crate::worker::settings::{self, Settings};
 
@@ -20,6 +22,12 @@ impl Reloader {
         let next = Settings::build(loaded, &self.shared.metrics, Some(&present))?;
         // Keep using the present servers until DNS has listed those of a new upstream.
         let next = next.discovered(&self.shared.dialer).await;
+        let removed = succession::hand_over(&present.targets, &next.targets, &self.shared.dialer).await;
+        let change = ServerChange::new(loaded, next.targets.with_unlisted(), present.targets.reader.as_deref());
+        let next = next.with_targets(next.targets.with_reader(change.reader(&self.shared.metrics)));
+        if let Some(reader) = &next.targets.reader {
+            self.trial.pass_rejections_to(reader, &change);
+        }
         coordinate_reader(&next, &self.shared);
         let policy = settings::policy(loaded, &self.random_key);
         self.shared.configure_searches(&loaded.config, &policy.keys);
@@ -38,6 +46,7 @@ impl Reloader {
         self.shared.gate.sprays().configure(&loaded.config);
         self.relays.adopt(relays, &self.shared.metrics);
         self.activate(&next);
+        self.withdraw_failures_of(&removed);
         let kept: Vec<String> = loaded.config.upstreams.iter().map(|upstream| upstream.name.clone()).collect();
         self.shared.metrics.retain_upstreams(&kept);
         if let Some(log) = &self.log {
@@ -58,20 +67,20 @@ impl Reloader {
     }
 
     fn activate(&self, next: &Arc<Settings>) {
-        let previous = self.settings.swap(next.clone());
+        self.settings.store(next.clone());
         self.shared.order_all(&Order::UseSettings(next.clone()));
-        self.withdraw_failures_of_removed(&previous.targets, &next.targets);
-        let is_kept = |server: &str| next.targets.iter().any(|target| *target.name == *server);
+        let is_kept = |server: &str| next.targets.with_unlisted().any(|target| *target.name == *server);
         self.shared.gate.cache().retain_servers(is_kept);
         if let Some(reader) = &next.targets.reader {
             reader.retain_servers(is_kept);
         }
     }
 
-    /// Withdraws the failures at the removed servers that have never authenticated a user.
-    fn withdraw_failures_of_removed(&self, previous: &Targets, next: &Targets) {
+    /// Withdraws the failures at the removed servers that have never authenticated a user. Only a reload corrects such a
+    /// mistake. DNS omits working servers all the time, and their failures are real.
+    fn withdraw_failures_of(&self, removed: &[Arc<Target>]) {
         let gate = &self.shared.gate;
-        for target in previous.iter().filter(|old| next.iter().all(|kept| kept.endpoint != old.endpoint)) {
+        for target in removed {
             if let Some(failures) = target.state.probation.take_failures() {
                 gate.publish(gate.cache().withdraw_failures(&target.name, failures, gate.time().now()));
             }

@@ -29,6 +29,7 @@ use crate::config::{self, AdminToken, Config, Fingerprint, Loaded, Overrides, Pr
 use crate::readiness::Reach;
 use crate::relay::{RelayError, Relays};
 use crate::upstream::discover::endpoints::TargetError;
+use crate::upstream::reader::Trial;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
@@ -61,6 +62,7 @@ pub struct Reloader {
     /// One change of the settings at a time, because each builds on the one before.
     change_lock: Semaphore,
     requires_directory: AtomicBool,
+    trial: Trial,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -170,6 +172,7 @@ impl Reloader {
             active: parking_lot::Mutex::new(Active::of(loaded.clone())),
             change_lock: Semaphore::new(1),
             requires_directory: AtomicBool::new(true),
+            trial: Trial::default(),
         };
         reloader.announce(loaded);
         reloader
@@ -243,7 +246,7 @@ impl Reloader {
             };
             let present = self.settings.load().targets.clone();
             tokio::select! {
-                answer = new_servers::ask(&candidate, &present, self.shared.clock) => {
+                answer = new_servers::ask(&candidate, &present, &self.trial, &self.shared) => {
                     attempt.answers.push((Servers::of(&candidate), answer));
                 }
                 () = self.until_files_change() => {}
@@ -271,6 +274,7 @@ impl Reloader {
         if let Err(error) = applied {
             return self.reject(error, Some(&loaded), attempt).await;
         }
+        self.trial.end();
         self.announce(&loaded);
         self.shared.metrics.reload(true);
         tracing::info!(hash = %loaded.hash, "configuration reloaded");

@@ -37,7 +37,7 @@ impl Client {
     /// Sends one of the `steps` of a transaction: its start, a write, or its commit.
     pub async fn transact(&mut self, step: u8, steps: u8) -> Response {
         let request = if step == 0 {
-            build::extended_request(2, b"1.3.6.1.1.21.1", None)
+            build::extended_request(2, oid::START_TRANSACTION, None)
         } else if step + 1 < steps {
             let control = message::control(oid::TRANSACTION_SPECIFICATION, true, Some(b""));
             message::message(2, &[op::DELETE_REQUEST, 3, b'o', b'=', b'x'], &[control])

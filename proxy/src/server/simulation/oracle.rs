@@ -52,6 +52,8 @@ struct History {
     failing: u64,
     without_long_fault: u64,
     without_long_silence: u64,
+    /// Logins may have proven that it hides its entries. To anonymous checks, it looks the same after it has lost them.
+    has_hidden_entries: bool,
 }
 
 /// The failures of one password of the service account.
@@ -74,6 +76,11 @@ pub struct Oracle {
     test_logins: Vec<(usize, u64, String)>,
     rejections: BTreeMap<u32, Rejections>,
     old_password_allowance: usize,
+    /// The password in the directory at the start.
+    first_password: u32,
+    has_edit: bool,
+    /// True once an edit may have made the service account test new servers.
+    has_trial: bool,
 }
 
 fn count(seconds: &mut u64, holds: bool, step: u64) {
@@ -92,6 +99,9 @@ impl Oracle {
             test_logins: Vec::new(),
             rejections: BTreeMap::new(),
             old_password_allowance: 1,
+            first_password: site.directory_password,
+            has_edit: false,
+            has_trial: false,
             site,
         }
     }
@@ -101,6 +111,7 @@ impl Oracle {
         self.last_event = self.now;
         if matches!(event, Event::Add(_) | Event::Remove(_) | Event::Rename) {
             self.waiting = 0;
+            self.has_edit = true;
         }
         if let Event::Remove(_) = event {
             self.old_password_allowance += 1;
@@ -127,6 +138,7 @@ impl Oracle {
     fn update(&mut self, run: &Run, step: u64) {
         let is_applied = run.is_applied();
         count(&mut self.waiting, !is_applied, step);
+        self.has_trial |= !is_applied && self.site.servers.iter().any(|it| it.is_configured && it.is_closed);
         if is_applied && self.now > self.last_event + 4 {
             self.active_password = self.site.saved_password;
         }
@@ -143,7 +155,9 @@ impl Oracle {
             let is_unlisted = !server.is_listed || (it.in_use == 0 && it.unlisted > 0);
             count(&mut it.unlisted, is_unlisted, step);
             count(&mut it.within_five_minutes, it.unlisted < UNLISTED_SECONDS, step);
-            count(&mut it.visibly_empty, is_up && server.data != Data::Complete && (!server.is_closed), step);
+            it.has_hidden_entries |= server.is_closed && server.data == Data::Complete;
+            let is_visible = can_log_in || !it.has_hidden_entries;
+            count(&mut it.visibly_empty, is_up && server.data != Data::Complete && is_visible, step);
             // A recovery that is shorter than the interval of the checks may go unnoticed.
             let is_failing = !is_up || (it.failing > 0 && it.healthy < 10);
             count(&mut it.failing, is_failing, step);
@@ -179,7 +193,12 @@ impl Oracle {
                 rejections.servers.insert(server);
                 rejections.failures += 1;
                 // The preferred server has one attempt, and all others share another.
-                if rejections.failures > 2 {
+                // If a reload overtakes a change of the password, each member may find that out by itself, and so may the
+                // check of the new servers.
+                let is_overtaken = self.has_edit && password >= self.first_password;
+                if rejections.failures
+                    > if is_overtaken { 2 * self.site.members + usize::from(self.has_trial) } else { 2 }
+                {
                     return Err(Violation::ServiceAccountFailedAgain);
                 }
             }
@@ -211,9 +230,9 @@ impl Oracle {
     pub fn check_login(&self, login: &Login) -> Result<(), Violation> {
         let was_test = self.test_logins.iter().any(|(_, _, name)| *name == login.name);
         let is_settled = login.began > self.last_event + FAILOVER_SECONDS;
-        // A server that has proven that it hides its entries looks the same after it has lost them.
+        let mut servers = self.site.servers.iter().zip(&self.histories);
         let is_undetectable =
-            self.site.servers.iter().any(|it| it.is_closed && it.data != Data::Complete) && !self.can_log_in();
+            !self.can_log_in() && servers.any(|(server, it)| it.has_hidden_entries && server.data != Data::Complete);
         match login.response {
             Response::Success(_) => Ok(()),
             Response::Error(code::INVALID_CREDENTIALS) if was_test => Err(Violation::CorrectPasswordRejected),

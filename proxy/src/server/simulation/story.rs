@@ -36,7 +36,7 @@ impl Story {
                 Stage { story: self, run, oracle, logins: JoinSet::new(), connected: Vec::new(), trace: String::new() };
             match stage.play().await {
                 Ok(()) => Ok(stage.trace),
-                Err(violation) => Err(format!("{violation:?} at {} s\n{self:?}\n{}", stage.oracle.now, stage.trace)),
+                Err(violation) => Err(stage.report(&violation)),
             }
         })
     }
@@ -115,6 +115,17 @@ impl Stage<'_> {
             }
         }
         Ok(())
+    }
+
+    fn report(&self, violation: &Violation) -> String {
+        let mut report = format!("{violation:?} at {} s\n{:?}\n{}", self.oracle.now, self.story, self.trace);
+        for member in &self.run.members {
+            for address in (0..self.story.site.servers.len()).filter_map(|server| member.address(server)) {
+                let health = address.health();
+                writeln!(report, "{:?}: {:?} {:?}", address.socket, health.sickness(), health.answered_view()).unwrap();
+            }
+        }
+        report
     }
 
     fn note(&mut self, line: std::fmt::Arguments<'_>) {

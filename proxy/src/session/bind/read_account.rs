@@ -130,7 +130,7 @@ impl BindExchange<'_> {
         // If a reload has removed the server since the bind was sent, the reader may have the password for the new servers.
         // It would fail here, and would then not be tried there.
         let is_removed =
-            refused_at.is_some() && !worker.with_settings(|settings| settings.targets.has_server_of(attached.target()));
+            refused_at.is_some() && worker.with_settings(|settings| settings.targets.has_removed(attached.target()));
         if is_removed || is_other(&attached) {
             return Ok((server, Ok(Err(ReadError::OtherServer))));
         }

@@ -3,8 +3,11 @@
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
+use bindproxy_core::time::ProcessTick;
+
 use crate::codec::frame::Peek;
 use crate::codec::{code, paged, result};
+use crate::upstream::server::route::Progress;
 
 /// Beyond this number of open searches, the oldest is forgotten. Active Directory remembers ten.
 const MAX_COOKIES: usize = 64;
@@ -27,12 +30,14 @@ struct Searches {
 #[derive(Debug)]
 struct Page {
     peek: Peek,
+    progress: Progress,
     /// Kept only on a shared connection.
     request: Option<Box<[u8]>>,
 }
 
 #[derive(Debug)]
 struct Search {
+    progress: Progress,
     /// The hash of the cookie that the client may use, or `None` if the proxy could not read it.
     cookie: Option<u64>,
     /// The request that ends this search at the directory. It is sent if the client loses its place on a shared
@@ -43,6 +48,11 @@ struct Search {
 impl Paging {
     pub(super) fn is_open(&self) -> bool {
         self.0.as_ref().is_some_and(|searches| !searches.requested.is_empty() || !searches.open.is_empty())
+    }
+
+    pub(super) fn progress(&self) -> impl Iterator<Item = Progress> {
+        let requested = self.0.iter().flat_map(|searches| &searches.requested).map(|page| page.progress);
+        requested.chain(self.0.iter().flat_map(|searches| &searches.open).map(|search| search.progress))
     }
 
     /// Returns whether the directory has ended every search with its last page.
@@ -62,25 +72,28 @@ impl Paging {
         paged::cookie(request, peek).is_ok_and(|cookie| cookie.is_empty() || self.index_of(cookie).is_some())
     }
 
-    pub(super) fn request(&mut self, request: &[u8], peek: &Peek, is_shared: bool) {
+    pub(super) fn request(&mut self, request: &[u8], peek: &Peek, is_shared: bool, now: ProcessTick) {
         let kept = (is_shared && request.len() <= MAX_KEPT_REQUEST_BYTES).then(|| request.into());
-        self.searches().requested.push(Page { peek: *peek, request: kept });
+        let mut progress = Progress::beginning(now);
         if let Ok(cookie @ [_, ..]) = paged::cookie(request, peek)
             && let Some(index) = self.index_of(cookie)
         {
-            self.searches().open.remove(index);
+            progress.began = self.searches().open.remove(index).progress.began;
         }
+        self.searches().requested.push(Page { peek: *peek, progress, request: kept });
     }
 
     /// Records the result of a page.
-    pub(super) fn answer(&mut self, answer: &[u8], peek: &Peek) {
+    pub(super) fn answer(&mut self, answer: &[u8], peek: &Peek, now: ProcessTick) {
         let page = self.take_page(peek.message_id);
         let searches = self.searches();
         match paged::cookie(answer, peek).ok() {
             Some([]) => searches.has_lost_track |= result::code_of(answer, peek) != Some(code::SUCCESS),
             cookie => {
+                let progress =
+                    Progress { began: page.as_ref().map_or(now, |page| page.progress.began), last_step: now };
                 let ending = page.zip(cookie).and_then(|(page, cookie)| page.ending(cookie));
-                searches.open.push(Search { cookie: cookie.map(hash), ending });
+                searches.open.push(Search { progress, cookie: cookie.map(hash), ending });
             }
         }
         if searches.open.len() > MAX_COOKIES {

@@ -8,16 +8,17 @@ use crate::codec::frame::Peek;
 use crate::codec::{edit, oid, op};
 use crate::session::sharing::Class;
 use crate::upstream::attachment::Attachment;
+use crate::upstream::server::route::Progress;
 use crate::upstream::shared::membership::Membership;
 
 impl UpstreamLink {
     /// Notes a request that is about to be sent on the attached connection.
     #[inline]
-    pub fn note_forwarded(&mut self, request: &[u8], peek: &Peek, class: Class) {
+    pub fn note_forwarded(&mut self, request: &[u8], peek: &Peek, class: Class, now: ProcessTick) {
         if class != Class::Shared {
             self.share_last();
             if edit::has_control(request, peek, oid::PAGED_RESULTS) {
-                self.paging.request(request, peek, matches!(self.attached, Some(Attachment::Shared(_))));
+                self.paging.request(request, peek, matches!(self.attached, Some(Attachment::Shared(_))), now);
             }
         }
         self.has_written |=
@@ -41,6 +42,10 @@ impl UpstreamLink {
         self.paging.is_open()
     }
 
+    pub fn paged_searches(&self) -> impl Iterator<Item = Progress> {
+        self.paging.progress()
+    }
+
     #[inline]
     pub fn awaits_page(&self, message_id: u32) -> bool {
         self.paging.awaits(message_id)
@@ -48,7 +53,7 @@ impl UpstreamLink {
 
     /// Records the result of a paged search.
     pub fn note_page(&mut self, result: &[u8], peek: &Peek, now: ProcessTick) {
-        self.paging.answer(result, peek);
+        self.paging.answer(result, peek, now);
         if let Some(Attachment::Shared(channel)) = &self.attached {
             channel.note_page(self.paging.endings(), now);
         }

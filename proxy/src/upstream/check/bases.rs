@@ -64,6 +64,9 @@ impl Inspection<'_> {
         fresh: &mut Option<UpstreamConnection>,
         kept: &mut Option<UpstreamConnection>,
     ) {
+        if reader.id().is_some() {
+            view.reader = ReaderView::Unanswered;
+        }
         let Some(mut connection) = kept.take().or_else(|| fresh.take_if(|it| it.is_clean())) else { return };
         match reader.log_in_for_check(&mut connection, self.limit).await {
             CheckLogin::Accepted => {
@@ -73,7 +76,8 @@ impl Inspection<'_> {
             }
             CheckLogin::NoAccount => view.reader = ReaderView::Missing,
             CheckLogin::Failed(code) if is_server_fault(code) => view.bind_answer = Some(BindAnswer::of(code)),
-            CheckLogin::Failed(_) | CheckLogin::Unknown => {}
+            CheckLogin::Failed(code::OPERATIONS_ERROR | code::OTHER) | CheckLogin::Unknown => {}
+            CheckLogin::Failed(_) => view.reader = ReaderView::Unknown,
         }
         fresh.get_or_insert(connection);
     }
@@ -112,19 +116,25 @@ impl Inspection<'_> {
     /// Finds out whether a base entry that shows no `contextCSN` really has none. A complete replica may keep it in a
     /// subentry (`sync_use_subentry`) or hide it, and would be skipped as incomplete for ever.
     async fn look_for_csn(&self, connection: &mut UpstreamConnection, base: &str) -> BaseAnswer {
-        if self.read(connection, &format!("cn=ldapsync,{base}")).await == BaseAnswer::Synchronized {
-            return BaseAnswer::Synchronized;
+        match self.read(connection, &format!("cn=ldapsync,{base}")).await {
+            BaseAnswer::Synchronized => return BaseAnswer::Synchronized,
+            BaseAnswer::Fails(code::BUSY | code::UNAVAILABLE) | BaseAnswer::Errs(_) => {
+                return BaseAnswer::CsnUnanswered;
+            }
+            _ if !connection.is_clean() => return BaseAnswer::CsnUnanswered,
+            _ => {}
         }
         let Ok(filter) = Filter::parse("(!(contextCSN=*))") else { return BaseAnswer::Entry };
         // This matches only if the attribute is really absent. If the client may not search it, the filter is
         // undefined, and so is its negation.
         let request = build::search(MESSAGE_ID, Search { filter, ..Search::of_entry(base, &["1.1"]) }, 0);
         let mut answer = BaseAnswer::Entry;
-        if connection.is_clean() {
-            let lacks_csn = connection.search(&request, self.limit, |_| answer = BaseAnswer::Unsynchronized);
-            lacks_csn.await.ok();
+        match connection.search(&request, self.limit, |_| answer = BaseAnswer::Unsynchronized).await {
+            Ok(Some(code::BUSY | code::UNAVAILABLE | code::OTHER | code::NO_SUCH_OBJECT)) | Err(_) => {
+                BaseAnswer::CsnUnanswered
+            }
+            Ok(_) => answer,
         }
-        answer
     }
 
     async fn read(&self, connection: &mut UpstreamConnection, base: &str) -> BaseAnswer {

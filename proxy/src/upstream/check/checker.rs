@@ -34,6 +34,9 @@ const INTERVAL_WITHOUT_CHECKS: Duration = Duration::from_secs(30);
 /// The interval at a primary that is down while its standby refuses writes. At the usual pace, those would go on failing
 /// for 10 s after its return.
 const URGENT_INTERVAL: Duration = Duration::from_secs(1);
+/// Readiness waits for the first successful check, and the network of a new pod may need a moment. So for up to this long
+/// after the start, failed checks are repeated at [`URGENT_INTERVAL`] until one server works.
+const MAX_STARTUP: Duration = Duration::from_secs(30);
 /// The most addresses of one server that are checked, apart from those with connections. The name of a domain may have
 /// dozens.
 const MAX_ADDRESSES: usize = 4;
@@ -53,6 +56,7 @@ pub struct Round {
 pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
     let kept = Arc::<Mutex<Vec<UpstreamConnection>>>::default();
     let mut known_problem = None;
+    let mut startup_ends = dialer.clock.now().after(MAX_STARTUP);
     loop {
         let targets = current();
         let problem = targets.different_directories();
@@ -69,24 +73,29 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
         // If one server refuses the reader account, log it in afresh everywhere. It may have been deleted from the
         // whole directory, and a connection that logged in long ago at another server would make only the first one
         // look empty.
-        let may_keep = views(targets.iter()).iter().all(|(_, view)| view.reader != ReaderView::Missing);
+        let may_keep = views(targets.checked()).iter().all(|(_, view)| view.reader != ReaderView::Missing);
         let is_checked = |it: &UpstreamConnection| it.idle_for(dialer.clock.now()) < 2 * interval;
-        kept.lock().retain(|connection| may_keep && targets.is_current(&connection.target) && is_checked(connection));
+        kept.lock().retain(|connection| may_keep && targets.is_checked(&connection.target) && is_checked(connection));
         // Without health checks one success is enough. Waiting for a second would keep a server that is back out of use
         // for another 30 s.
         let policy = if policy.enabled { policy } else { HealthCheck { success_threshold: 1, ..policy } };
         let round = Round { dialer: dialer.clone(), targets: targets.clone(), policy, kept: kept.clone() };
         let is_partly_down = |target: &Target| target.state.addresses.listed().iter().any(|it| it.health().is_down());
-        for target in targets.iter().filter(|target| wanted || !target.state.is_up() || is_partly_down(target)) {
+        for target in targets.checked().filter(|target| wanted || !target.state.is_up() || is_partly_down(target)) {
             tokio::spawn(round.clone().check(target.clone()));
         }
         let next_round = dialer.clock.now().after(interval);
         while dialer.clock.now().until(next_round) > URGENT_INTERVAL {
             tokio::time::sleep(URGENT_INTERVAL).await;
-            for target in
-                targets.iter().filter(|target| target.state.health().is_awaited_by_writers(dialer.clock.now()))
-            {
-                tokio::spawn(round.clone().check(target.clone()));
+            let now = dialer.clock.now();
+            if !round.policy.enabled || targets.iter().any(|it| it.state.is_up() && it.state.health().has_served()) {
+                startup_ends = now;
+            }
+            for target in targets.iter() {
+                let health = target.state.health();
+                if health.is_awaited_by_writers(now) || (now < startup_ends && health.has_recent_failure()) {
+                    tokio::spawn(round.clone().check(target.clone()));
+                }
             }
         }
         tokio::time::sleep(dialer.clock.now().until(next_round)).await;
@@ -169,12 +178,12 @@ impl Round {
         {
             kept = None;
         }
-        let views = views(self.targets.iter());
+        let views = views(self.targets.checked());
         let inspection = Inspection {
             root: root.as_ref(),
             reader: self.targets.reader.as_deref(),
             trial: TrialBind::due(&address, &views),
-            expects_csn: views.iter().any(|(_, view)| view.shows_replication()),
+            expects_csn: self.expects_csn(),
             limit,
         };
         let view = inspection.view(connection, &mut kept).await;
@@ -182,6 +191,11 @@ impl Round {
         target.observe(&address, Observation::Checked { view, began });
         self.compare(target);
         Ok(())
+    }
+
+    fn expects_csn(&self) -> bool {
+        let mut addresses = self.targets.with_unlisted().flat_map(|target| target.state.addresses.listed());
+        addresses.any(|address| address.health().answered_view().is_some_and(View::shows_replication))
     }
 
     /// Probes the connection from the last check. At a server that is far away, it stands for the idle connections of
@@ -211,19 +225,24 @@ impl Round {
     /// a replica that denies it becomes sick. `checked` may be a server from DNS that is not in use yet.
     fn compare(&self, checked: &Arc<Target>) {
         let regular = &self.targets.policy.health_check;
-        let servers = || self.targets.iter().filter(|target| !Arc::ptr_eq(target, checked)).chain([checked]);
+        let servers = || self.targets.with_unlisted().filter(|target| !Arc::ptr_eq(target, checked)).chain([checked]);
         let now = self.dialer.clock.now();
-        let with_view = |address: Arc<Address>| {
-            let views = address.health().views_for_comparison(address.last_heard(), now);
-            Some((address, views?))
-        };
-        let views: Vec<_> =
-            servers().flat_map(|target| target.state.addresses.listed()).filter_map(with_view).collect();
+        let mut views = Vec::new();
+        for target in servers() {
+            let is_recent = Arc::ptr_eq(target, checked) || self.targets.is_checked(target);
+            for address in target.state.addresses.listed() {
+                let Some(mut shown) = address.health().views_for_comparison(address.last_heard(), now) else {
+                    continue;
+                };
+                shown.latest.take_if(|_| !is_recent);
+                views.push((address, shown));
+            }
+        }
         for target in servers() {
             let policy = if Arc::ptr_eq(target, checked) { &self.policy } else { regular };
             for address in target.state.addresses.all() {
                 let others = views.iter().filter(|(other, _)| !Arc::ptr_eq(other, &address));
-                let others: Vec<&View> = others.map(|(_, views)| views.beside(&address.health())).collect();
+                let others: Vec<_> = others.map(|(_, views)| views).collect();
                 target.observe(&address, Observation::Others { views: &others, policy, now });
             }
         }

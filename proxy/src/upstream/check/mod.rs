@@ -21,6 +21,7 @@ use super::connection::{ExchangeError, UpstreamConnection, race};
 use super::health::address::{AddressHealth, Observation};
 use super::health::outage::Failure;
 use super::health::view::View;
+use super::reader::Reader;
 use super::server::Target;
 use super::server::addresses::Address;
 use super::server::mark::CheckMark;
@@ -111,11 +112,12 @@ pub async fn read_root(
     Ok(root)
 }
 
-/// Checks `target` as the periodic check does, but without a password and without changing its health.
-pub async fn inspect_anonymously(
+/// Checks `target` as the periodic check does, but without changing its health.
+pub async fn inspect(
     dialer: &Dialer,
     target: &Arc<Target>,
     present: &Targets,
+    reader: Option<&Reader>,
     limit: Duration,
 ) -> Result<(Option<Entry>, View), CheckError> {
     // The view is compared with those of `present`, so it must be read with the same rights.
@@ -124,8 +126,12 @@ pub async fn inspect_anonymously(
     let found = race::first_success(dialer.addresses(target, limit).await?, limit, attempt).await;
     let (connection, root) = found.map_err(|errors| CheckError::most_informative(errors, limit))?;
     // An unreplicated copy has no `contextCSN`, and is a valid destination.
-    let inspection = bases::Inspection { root: root.as_ref(), reader: None, trial: None, expects_csn: false, limit };
-    let view = inspection.view(connection, &mut None).await;
+    let inspection = bases::Inspection { root: root.as_ref(), reader, trial: None, expects_csn: false, limit };
+    let mut logged_in = None;
+    let view = inspection.view(connection, &mut logged_in).await;
+    if let Some(connection) = &mut logged_in {
+        send_unbind(connection).await;
+    }
     Ok((root, view))
 }
 
@@ -223,7 +229,10 @@ pub async fn connect_for_client(
 ) -> Result<UpstreamConnection, CheckError> {
     let deadline = dialer.clock.now().after(limit);
     let addresses = dialer.addresses_for_client(target, limit).await?;
-    let connect = |addresses: Vec<Arc<Address>>| {
+    let connect = |mut addresses: Vec<Arc<Address>>| {
+        if addresses.iter().any(|address| address.outranks_empty(dialer.clock.now())) {
+            addresses.retain(|address| !address.lacks_entries());
+        }
         connect_to_one_of(addresses, dialer, target, targets, options, head_start, dialer.clock.now().until(deadline))
     };
     // The first attempt goes on meanwhile: some name servers give another address for every question, and a server that

@@ -40,24 +40,25 @@ pub async fn again(dialer: Arc<Dialer>, targets: Arc<Targets>, before: Arc<Endpo
     log_remarks(&before.configured.name, &known, &listing);
     let after = before.with(listing.clone(), &targets.policy);
     let after = after.inspect_err(|error| tracing::error!(%error, "cannot use the servers that DNS lists")).ok()?;
-    check(&dialer, &targets, &before, &after).await;
-    if listing.servers == known.servers {
+    check(&dialer, &targets, &after).await;
+    if listing.servers == known.servers && listing.unlisted == known.unlisted {
         *before.listing.as_ref()?.lock() = listing;
         return None;
     }
     Some(Change { before, after: Arc::new(after) })
 }
 
-async fn check(dialer: &Arc<Dialer>, targets: &Arc<Targets>, before: &Endpoints, after: &Endpoints) {
+async fn check(dialer: &Arc<Dialer>, targets: &Arc<Targets>, after: &Endpoints) {
     let regular = &targets.policy.health_check;
     // A new server starts as up, and has no clients yet that it could lose. So one failed check takes it down, or
-    // clients would be sent to a pod that DNS lists before it has started.
-    let decisive = HealthCheck { enabled: true, failure_threshold: 1, ..regular.clone() };
+    // clients would be sent to a pod that DNS lists before it has started. Likewise, one successful check is enough for a
+    // server that was down when DNS stopped listing it.
+    let decisive = HealthCheck { enabled: true, failure_threshold: 1, success_threshold: 1, ..regular.clone() };
     let round = Round { dialer: dialer.clone(), targets: targets.clone(), policy: decisive, kept: Arc::default() };
     let mut checks = JoinSet::new();
     for target in after.iter() {
         // Without regular checks, a server that was listed before it had started would stay down.
-        if !before.contains(target) || (!regular.enabled && !target.state.is_up()) {
+        if !targets.is_checked(target) || (!regular.enabled && !target.state.is_up()) {
             checks.spawn(round.clone().check(target.clone()));
         }
     }

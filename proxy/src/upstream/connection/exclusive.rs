@@ -10,7 +10,7 @@ use crate::net::outbox::Outbox;
 use crate::net::stream::Transport;
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
-use crate::upstream::server::route::Standing;
+use crate::upstream::server::route::{Route, Standing};
 use crate::upstream::server::session_slots::SlotKind;
 
 /// An upstream connection in the hands of one session.
@@ -39,6 +39,10 @@ impl ExclusiveConnection {
 
     pub fn address(&self) -> &Arc<Address> {
         &self.connection.address
+    }
+
+    pub fn route(&self) -> Option<&Route> {
+        self.connection.route.as_deref()
     }
 
     /// Returns true if the configuration no longer allows this connection, and another server works.

@@ -169,7 +169,10 @@ impl UpstreamConnection {
 
     /// Returns whether a new connection to the same server would lead to a better address.
     pub(super) fn has_better_address(&self) -> bool {
-        !self.address.is_healthy() && self.target.state.addresses.may_be_healthy()
+        let addresses = &self.target.state.addresses;
+        !self.address.is_healthy()
+            && (addresses.may_be_healthy()
+                || (self.address.lacks_entries() && !addresses.complete(self.clock.now()).is_empty()))
     }
 
     /// Returns whether the connection must not be checked out, because of what is known about its address.

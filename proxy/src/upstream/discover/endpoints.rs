@@ -36,18 +36,21 @@ pub struct Endpoints {
     trust: Option<Trust>,
     /// The rank is not part of the target, so that a server keeps its connections when its weight changes.
     members: Vec<(Arc<Target>, Rank)>,
+    unlisted: Vec<Arc<Target>>,
 }
 
 impl Endpoints {
-    /// Builds the servers of `upstream`. What DNS has listed for `previous` is kept if the question is the same.
+    /// Builds the servers of `upstream`. What DNS has listed before is kept if the question is the same, even under another name.
     pub fn build(
         upstream: &Upstream,
         loaded: &Loaded,
         metrics: &Metrics,
-        previous: Option<&Self>,
+        all_previous: &[Arc<Self>],
     ) -> Result<Self, TargetError> {
+        let previous = all_previous.iter().find(|old| old.configured.name == upstream.name).map(Arc::as_ref);
         let listing = DnsSource::of(upstream).map(|source| {
-            let known = previous.and_then(Self::listing).filter(|listing| listing.source == source);
+            let candidates = previous.into_iter().chain(all_previous.iter().map(Arc::as_ref));
+            let known = candidates.filter_map(Self::listing).find(|listing| listing.source == source);
             known.unwrap_or_else(|| Listing::new(source))
         });
         let empty = Self {
@@ -58,10 +61,11 @@ impl Endpoints {
             tls: loaded.material.upstream_tls.get(&upstream.name).cloned(),
             trust: loaded.material.upstream_trust.get(&upstream.name).cloned(),
             members: Vec::new(),
+            unlisted: Vec::new(),
         };
         let policy = &loaded.config.upstream_policy;
         let built = empty.filled(policy, previous)?;
-        built.iter().for_each(|target| target.state.capacity.set_limits(policy));
+        built.with_unlisted().for_each(|target| target.state.capacity.set_limits(policy));
         Ok(built)
     }
 
@@ -75,6 +79,7 @@ impl Endpoints {
             tls: self.tls.clone(),
             trust: self.trust.clone(),
             members: Vec::new(),
+            unlisted: Vec::new(),
         };
         empty.filled(policy, Some(self))
     }
@@ -82,11 +87,11 @@ impl Endpoints {
     fn filled(mut self, policy: &UpstreamPolicy, previous: Option<&Self>) -> Result<Self, TargetError> {
         let Upstream { name, host, socket, .. } = &self.configured;
         if let Some(listing) = self.listing() {
-            for ListedServer { host, place, addresses, port, rank } in listing.servers {
-                let name = format!("{name}/{place}");
-                let target =
-                    self.target(&name, TargetAddress::Listed { place, addresses, port }, &host, policy, previous)?;
-                self.members.push((target, rank));
+            for server in &listing.servers {
+                self.members.push((self.listed_target(server, policy, previous)?, server.rank));
+            }
+            for (server, _) in &listing.unlisted {
+                self.unlisted.push(self.listed_target(server, policy, previous)?);
             }
         } else {
             let host = host.as_deref().unwrap_or_default();
@@ -99,6 +104,17 @@ impl Endpoints {
         Ok(self)
     }
 
+    fn listed_target(
+        &self,
+        server: &ListedServer,
+        policy: &UpstreamPolicy,
+        previous: Option<&Self>,
+    ) -> Result<Arc<Target>, TargetError> {
+        let ListedServer { host, place, addresses, port, rank: _ } = server.clone();
+        let name = format!("{}/{place}", self.configured.name);
+        self.target(&name, TargetAddress::Listed { place, addresses, port }, &host, policy, previous)
+    }
+
     fn target(
         &self,
         name: &str,
@@ -107,7 +123,7 @@ impl Endpoints {
         policy: &UpstreamPolicy,
         previous: Option<&Self>,
     ) -> Result<Arc<Target>, TargetError> {
-        let old = previous.and_then(|previous| previous.iter().find(|old| old.endpoint == endpoint));
+        let old = previous.and_then(|previous| previous.with_unlisted().find(|old| old.endpoint == endpoint));
         let tls = |endpoints: &Self| endpoints.tls.as_ref().map(Arc::as_ptr);
         if let Some(old) = old
             && previous.is_some_and(|previous| previous.configured == self.configured && tls(previous) == tls(self))
@@ -159,6 +175,15 @@ impl Endpoints {
 
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Target>> {
         self.members.iter().map(|(target, _)| target)
+    }
+
+    /// Returns the servers that DNS has recently stopped listing.
+    pub fn unlisted(&self) -> &[Arc<Target>] {
+        &self.unlisted
+    }
+
+    fn with_unlisted(&self) -> impl Iterator<Item = &Arc<Target>> {
+        self.iter().chain(&self.unlisted)
     }
 
     pub fn contains(&self, target: &Arc<Target>) -> bool {

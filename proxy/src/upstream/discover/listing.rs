@@ -15,6 +15,10 @@ pub const LONGEST_INTERVAL: Duration = Duration::from_secs(300);
 /// Service whose pods all fail one readiness probe, gives an empty answer while the servers work, and must not end all
 /// logins.
 const EMPTY_ANSWER_GRACE: Duration = Duration::from_secs(300);
+/// A server that DNS omits keeps its clients for this long. Consul returns only some of its records, and a DNS cache then
+/// repeats that response.
+pub const UNLISTED_GRACE: Duration = Duration::from_secs(300);
+const MAX_UNLISTED: usize = 4 * MAX_ENDPOINTS;
 /// The most addresses of one SRV target that are tried.
 const MAX_ADDRESSES: usize = 8;
 const MAX_PROBLEMS: usize = 8;
@@ -47,6 +51,8 @@ pub enum Answer {
 pub struct Listing {
     pub source: DnsSource,
     pub servers: Vec<ListedServer>,
+    /// The servers that DNS has omitted without interruption, and since when. The most recent come first.
+    pub unlisted: Vec<(ListedServer, ProcessTick)>,
     /// The number of servers beyond [`MAX_ENDPOINTS`].
     pub left_out: usize,
     /// What was wrong with the last answer.
@@ -58,7 +64,15 @@ pub struct Listing {
 
 impl Listing {
     pub fn new(source: DnsSource) -> Self {
-        Self { source, servers: Vec::new(), left_out: 0, problems: Vec::new(), due: None, empty_since: None }
+        Self {
+            source,
+            servers: Vec::new(),
+            unlisted: Vec::new(),
+            left_out: 0,
+            problems: Vec::new(),
+            due: None,
+            empty_since: None,
+        }
     }
 
     /// Returns the listing that follows from this one and an answer.
@@ -82,7 +96,21 @@ impl Listing {
         };
         problems.dedup();
         problems.truncate(MAX_PROBLEMS);
-        Self { source: self.source.clone(), servers, left_out, problems, due: Some(now.after(interval)), empty_since }
+        let mut unlisted = self.all_unlisted_since(self.empty_since.unwrap_or(now));
+        // Only a lookup ends the grace. With a timer, a single response with a TTL of five minutes would be enough.
+        unlisted.retain(|(old, since)| {
+            now.since(*since) < UNLISTED_GRACE
+                && !servers.iter().any(|it| it.place == old.place && it.addresses == old.addresses)
+        });
+        unlisted.truncate(MAX_UNLISTED);
+        let interval =
+            unlisted.iter().map(|(_, since)| now.until(since.after(UNLISTED_GRACE))).fold(interval, Duration::min);
+        let due = Some(now.after(interval.max(SHORTEST_INTERVAL)));
+        Self { source: self.source.clone(), servers, unlisted, left_out, problems, due, empty_since }
+    }
+
+    fn all_unlisted_since(&self, since: ProcessTick) -> Vec<(ListedServer, ProcessTick)> {
+        self.servers.iter().map(|server| (server.clone(), since)).chain(self.unlisted.iter().cloned()).collect()
     }
 
     /// Returns what the administrator should know about the last answer.

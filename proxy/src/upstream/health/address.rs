@@ -7,7 +7,8 @@ use bindproxy_core::time::ProcessTick;
 
 use super::comparison::Symptom;
 use super::failed_logins::{FailedLogins, LoginHash};
-use super::outage::{Failure, Outage};
+use super::last_checks::{ComparedViews, LastChecks};
+use super::outage::{Failure, MAX_SERVER_PAUSE, Outage};
 use super::proof::Proof;
 use super::sickness::{Diagnosis, Sickness};
 use super::suffix_use::FailingSuffixes;
@@ -27,7 +28,7 @@ pub enum Observation<'a> {
     /// A health check has succeeded.
     Checked { view: View, began: ProcessTick },
     /// What the other addresses of all servers show now.
-    Others { views: &'a [&'a View], policy: &'a HealthCheck, now: ProcessTick },
+    Others { views: &'a [&'a ComparedViews], policy: &'a HealthCheck, now: ProcessTick },
     /// A client binds with this name, at any server.
     Requested { name: &'a [u8], now: ProcessTick },
     /// `login` is the client's name if its bind has succeeded with a password.
@@ -55,10 +56,13 @@ pub struct AddressHealth {
     has_worked: bool,
     pub(super) outage: Option<Outage>,
     pub(super) last_checks: Option<LastChecks>,
-    /// The last view in which the server answered every read.
-    answered_view: Option<View>,
+    /// When the last check without a symptom began.
+    last_good_check: ProcessTick,
     /// The sickness that the health checks show, as opposed to one that clients' logins show.
     pub(super) check_diagnosis: Option<Diagnosis>,
+    /// A fault that two checks have met when reading a base entry. It affects connected clients, even if the diagnosis
+    /// is that entries are missing.
+    pub(super) read_fault: Option<Sickness>,
     /// True from the first check that makes it look empty, before a second one has confirmed that.
     looks_empty: bool,
     failing_suffixes: FailingSuffixes,
@@ -67,40 +71,6 @@ pub struct AddressHealth {
     /// True once a request has failed for the sickness that the checks show.
     pub(super) has_failed_request: bool,
     withdrawal: Withdrawal,
-}
-
-/// The results of the last two successful health checks.
-#[derive(Debug)]
-pub(super) struct LastChecks {
-    latest: View,
-    previous: Option<View>,
-    /// When the latest check began.
-    at: ProcessTick,
-    /// When the last check began that saw other entries than the latest one does. The change came after that.
-    pub(super) changed_after: ProcessTick,
-}
-
-/// What an address shows to those that are compared with it.
-#[derive(Debug)]
-pub struct ComparedViews {
-    latest: View,
-    conclusive: View,
-}
-
-impl ComparedViews {
-    /// Returns the view that `judged` is compared with. The earlier view only keeps an empty replica out of use. If it
-    /// applied to every server, a fault that begins at all of them would count against the one that is checked first.
-    pub fn beside(&self, judged: &AddressHealth) -> &View {
-        if judged.looks_empty || judged.lacks_entries() { &self.conclusive } else { &self.latest }
-    }
-}
-
-impl LastChecks {
-    /// Returns the latest view, or the one before it if the latest check was interrupted. A request without an answer does
-    /// not show that the entries have changed. A second check in a row without that answer counts as it is.
-    fn conclusive(&self) -> &View {
-        self.previous.as_ref().filter(|previous| self.latest.knows_less_than(previous)).unwrap_or(&self.latest)
-    }
 }
 
 impl AddressHealth {
@@ -136,7 +106,14 @@ impl AddressHealth {
     /// Returns the sort key of the address among those of its server, the lowest being best. `is_preferred` is true for
     /// the address of the last successful connection, so that clients stay with one machine while it works.
     pub fn rank(&self, is_preferred: bool) -> impl Ord + use<> {
-        (self.is_down(), self.sickness().is_some(), self.has_recent_failure(), !is_preferred, !self.has_worked)
+        (
+            self.is_down(),
+            self.lacks_entries(),
+            self.sickness().is_some(),
+            self.has_recent_failure(),
+            !is_preferred,
+            !self.has_worked,
+        )
     }
 
     /// Returns true if it is neither down nor sick. It may have failed a check or two.
@@ -209,26 +186,40 @@ impl AddressHealth {
 
     /// Returns what the server shows at this moment.
     pub fn view(&self) -> Option<&View> {
-        self.last_checks.as_ref().filter(|_| self.outage.is_none()).map(|last_checks| &last_checks.latest)
+        self.last_checks.as_ref().filter(|_| self.outage.is_none()).map(|last_checks| &last_checks.latest.seen)
     }
 
-    /// Returns what the server shows or, while it may only have paused, what it showed last.
+    /// Returns what the server has shown, unless it refuses connections.
     ///
-    /// An empty replica is recognised only beside a server that has the entries. Suppose that the primary pauses for
-    /// 8 s. If its view were dropped, the replica would count as healthy just when it is the only one to answer, and
-    /// would refuse every right password. The same holds if the pause begins in the middle of a check.
+    /// An empty replica is recognized only beside a server that has the entries. If the view of a primary that does not
+    /// respond were dropped, the replica would count as healthy just when it is the only one to answer, and would reject
+    /// every correct password.
     pub fn views_for_comparison(&self, last_heard: ProcessTick, now: ProcessTick) -> Option<ComparedViews> {
-        let has_paused = |outage: Outage| outage.last == Failure::Timeout && !self.is_long_silent(last_heard, now);
-        let checks = self.last_checks.as_ref().filter(|_| self.outage.is_none_or(has_paused))?;
-        Some(ComparedViews { latest: checks.latest.clone(), conclusive: checks.conclusive().clone() })
+        let check = &self.last_checks.as_ref().filter(|_| !self.is_refusing())?.latest;
+        let latest = (!self.is_long_silent(last_heard, now)).then(|| check.seen.clone());
+        Some(ComparedViews { latest, answered: check.answered.clone() })
+    }
+
+    fn is_refusing(&self) -> bool {
+        self.outage.is_some_and(|outage| outage.last != Failure::Timeout)
+    }
+
+    /// Returns true if it has its entries and is at worst slow, so that a client should wait for it instead of using an
+    /// empty server.
+    pub fn outranks_empty(&self, last_heard: ProcessTick, now: ProcessTick) -> bool {
+        self.has_worked && !self.lacks_entries() && !self.is_refusing() && !self.is_long_silent(last_heard, now)
+    }
+
+    /// Returns true if the checks have shown a fault for longer than a pause lasts.
+    pub fn is_long_degraded(&self, now: ProcessTick) -> bool {
+        self.check_diagnosis.is_some() && now.since(self.last_good_check) >= MAX_SERVER_PAUSE
     }
 
     /// Returns true if the trial binds of two checks have ended in an error, and no other server has done better. The
     /// error is then this directory's usual answer to an unknown name, and repeating the bind at every check would show
     /// nothing new.
     pub fn errs_like_the_others(&self) -> bool {
-        let Some(LastChecks { latest, previous: Some(previous), .. }) = &self.last_checks else { return false };
-        latest.errs_at_binds() && previous.errs_at_binds() && self.check_diagnosis.is_none()
+        self.last_checks.as_ref().is_some_and(|it| it.both(View::errs_at_binds)) && self.check_diagnosis.is_none()
     }
 
     /// Returns true if [`Observation::BindAnswered`] would change something. Otherwise a login need not take the lock.
@@ -242,25 +233,13 @@ impl AddressHealth {
     /// primary that has served logins for weeks would be taken for empty on the day when a replica with looser access
     /// rules is added.
     fn awaits_proof(&self) -> bool {
-        let hides_all = |view: &View| view.denies_something() && view.shown_bases().next().is_none();
-        self.proof != Proof::HasEntries && (self.looks_empty || self.last_view().is_some_and(hides_all))
+        self.proof != Proof::HasEntries
+            && (self.looks_empty || self.answered_view().is_some_and(View::hides_everything))
     }
 
-    /// Returns what the server showed at its last successful check, even if it is down now.
-    fn last_view(&self) -> Option<&View> {
-        self.last_checks.as_ref().map(|last_checks| &last_checks.latest)
-    }
-
-    /// Returns the view by which the server is judged. If it is known to lack entries, an interrupted check does not end
-    /// that. Otherwise one failed login of the reader account would send clients to an empty replica.
-    fn view_for_diagnosis(&self) -> Option<&View> {
-        self.last_checks.as_ref().map(|it| if self.lacks_entries() { it.conclusive() } else { &it.latest })
-    }
-
-    /// Returns the view that a replacement is compared with. If the server has failed in the middle of its last check,
-    /// that check shows no entries, and an empty replica would look just as good.
-    pub fn view_for_replacement(&self) -> Option<&View> {
-        self.answered_view.as_ref().or(self.last_view())
+    /// Returns the last answered view, even if the server is down now.
+    pub fn answered_view(&self) -> Option<&View> {
+        self.last_checks.as_ref().map(|last_checks| &last_checks.latest.answered)
     }
 
     /// Returns when the last successful check began.
@@ -280,53 +259,56 @@ impl AddressHealth {
     fn failed(&mut self, failure: Failure, policy: &HealthCheck, now: ProcessTick) {
         let outage = self.outage.insert(Outage::after(self.outage, failure, policy, now));
         if outage.may_be_restart(now) {
-            self.proof = self.proof.after_restart(self.last_view());
+            self.proof = self.proof.after_restart(self.answered_view());
         }
     }
 
     /// Records the result of a check that began at `began`.
     fn record_check(&mut self, view: View, began: ProcessTick) {
-        self.proof = self.proof.after_check(self.last_view(), &view);
-        let before = self.last_checks.take();
+        let checks = LastChecks::after(self.last_checks.take(), view, began);
+        let view = &checks.latest.answered;
+        let before = checks.previous.as_ref().map(|previous| &previous.answered);
+        self.proof = self.proof.after_check(before, view);
         // Entries have appeared, so the server was incomplete until now. If it has refused Alice meanwhile, her
         // password may have been right, and she would be refused from the negative cache although the replica is
         // complete by now.
-        if before.as_ref().is_some_and(|before| view.has_more_than(&before.latest)) {
+        if before.is_some_and(|before| view.has_more_than(before)) {
             self.withdrawal.withdraw_all();
         }
-        let has_lost = before.as_ref().is_some_and(|before| before.latest.has_more_than(&view));
+        let has_lost = before.is_some_and(|before| before.has_more_than(view));
         let may_lack_accounts = view.may_be_incomplete() && self.proof != Proof::HasEntries;
         // If entries have only just gone, the server still had them when it refused the earlier passwords.
         self.withdrawal.checked(has_lost || !may_lack_accounts);
-        let changed_after = before
-            .as_ref()
-            .map_or(ProcessTick(0), |it| if it.latest.has_same_entries(&view) { it.changed_after } else { it.at });
-        if !view.has_unanswered_base() {
-            self.answered_view = Some(view.clone());
-        }
-        self.last_checks =
-            Some(LastChecks { latest: view, previous: before.map(|it| it.latest), at: began, changed_after });
+        self.last_checks = Some(checks);
     }
 
     /// Compares the last two views with those of the `others`, and decides whether the server is sick.
     ///
     /// It takes two checks in a row with a symptom. Otherwise a single `busy` from a primary under load would send all
     /// new clients to the standby. One check without a symptom ends the sickness.
-    fn diagnose(&mut self, others: &[&View], policy: &HealthCheck, now: ProcessTick) {
-        let (Some(view), Some(LastChecks { previous, .. })) = (self.view_for_diagnosis(), &self.last_checks) else {
-            return;
-        };
+    fn diagnose(&mut self, others: &[&ComparedViews], policy: &HealthCheck, now: ProcessTick) {
+        let Some(LastChecks { latest, previous, at, changed_after: _ }) = &self.last_checks else { return };
+        let has_lacked_entries = self.looks_empty || self.lacks_entries();
         let hides_entries = self.proof == Proof::HasEntries;
-        let symptoms = view.symptoms(others, hides_entries);
+        let symptoms = latest.symptoms(others, has_lacked_entries, hides_entries);
         self.looks_empty = symptoms.iter().any(|symptom| symptom.diagnosis.sickness == Sickness::Empty);
         let partial = symptoms.iter().filter(|symptom| symptom.is_partial);
         self.failing_suffixes.replace(partial.map(|symptom| symptom.diagnosis.clone()));
 
         // One failing suffix beside working ones counts only while clients use it, see `suffix_use`.
         let matters = |it: &Symptom| !it.is_partial || self.failing_suffixes.is_in_use(&it.diagnosis, now);
-        let is_confirmed = policy.failure_threshold == 1
-            || self.check_diagnosis.is_some()
-            || previous.as_ref().is_some_and(|it| it.symptoms(others, hides_entries).iter().any(matters));
+        let earlier =
+            previous.as_ref().map(|it| it.symptoms(others, has_lacked_entries, hides_entries)).unwrap_or_default();
+        let is_confirmed =
+            policy.failure_threshold == 1 || self.check_diagnosis.is_some() || earlier.iter().any(matters);
+        let [earlier_fault, fault] = [&earlier, &symptoms].map(|symptoms| {
+            let mut sicknesses = symptoms.iter().filter(|it| matters(it)).map(|it| it.diagnosis.sickness);
+            sicknesses.find(|it| matches!(it, Sickness::BaseFails(_) | Sickness::BaseUnanswered(_)))
+        });
+        self.read_fault = earlier_fault.and(fault);
+        if !symptoms.iter().any(matters) {
+            self.last_good_check = *at;
+        }
         let found = symptoms.into_iter().find(matters).filter(|_| is_confirmed).map(|symptom| symptom.diagnosis);
         if found.as_ref().is_some_and(|it| it.sickness.lacks_entries()) && found != self.check_diagnosis {
             self.withdrawal.withdraw_all();
@@ -337,7 +319,7 @@ impl AddressHealth {
 
     fn bind_answered(&mut self, login: Option<&[u8]>) {
         self.failed_logins.answered();
-        if let Some((name, view)) = login.zip(self.last_view()).filter(|_| self.awaits_proof()) {
+        if let Some((name, view)) = login.zip(self.answered_view()).filter(|_| self.awaits_proof()) {
             self.proof = self.proof.after_login(name, view);
         }
     }
@@ -357,6 +339,11 @@ impl AddressHealth {
         self.sickness_by_checks() == Some(Sickness::Empty) && self.outage.is_none()
     }
 
+    /// Returns true if more than the access rules or the service account would have to differ from the other servers.
+    pub fn is_certainly_empty(&self) -> bool {
+        self.answered_view().is_some_and(View::is_certainly_empty)
+    }
+
     /// Returns the entries of which a client that has logged in as `name` must be able to read one, to show that the
     /// server is not empty.
     ///
@@ -365,7 +352,7 @@ impl AddressHealth {
     pub fn entries_to_prove(&self, name: &[u8]) -> Vec<String> {
         // Not `self.view()`, which is `None` after a failed check: the login may have waited through a pause of the
         // server.
-        match self.view_for_diagnosis().filter(|_| self.sickness_by_checks() == Some(Sickness::Empty)) {
+        match self.answered_view().filter(|_| self.sickness_by_checks() == Some(Sickness::Empty)) {
             Some(view) if view.reader == ReaderView::Missing => vec![String::from_utf8_lossy(name).into_owned()],
             Some(view) => view.missing_bases().cloned().collect(),
             None => Vec::new(),

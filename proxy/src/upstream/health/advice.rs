@@ -59,7 +59,7 @@ impl AddressHealth {
         let Some((sickness, last_checks)) = self.sickness_by_checks().zip(self.last_checks.as_ref()) else {
             return Advice::Stay;
         };
-        match sickness {
+        match self.read_fault.unwrap_or(sickness) {
             Sickness::BaseUnanswered(_) if is_silent => Advice::CutOff,
             Sickness::BaseUnanswered(_) | Sickness::BaseFails(_) | Sickness::NotSynchronized => Advice::Leave,
             _ if self.has_failed_request => Advice::Leave,

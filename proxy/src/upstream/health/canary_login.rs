@@ -3,7 +3,8 @@
 //! An empty slapd and one that hides its entries from anonymous clients give a health check the same answer. Only a
 //! login can tell them apart, but a server that is skipped gets none, and a healthy primary would stay out of use for
 //! ever. Sending it somebody's login now and then would refuse a right password whenever it really is empty. So the
-//! canary login is risked only for a client that cannot work anyway, because the standby has refused its write.
+//! canary login is risked only for a client that cannot work anyway, because the standby has refused its write, or
+//! because all other servers have been degraded for longer than a pause lasts.
 
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ const FIRST_BACKOFF: Duration = Duration::from_secs(60);
 const MAX_BACKOFF: Duration = Duration::from_secs(3_600);
 const MAX_WRITERS: usize = 16;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct CanaryLogins {
     /// The names whose next login is a canary.
     writers: Vec<NameHash>,
@@ -40,6 +41,16 @@ impl CanaryLogins {
     /// disconnected together, and if they come back together, they must not end up at the standby again.
     pub fn begin(&mut self, writer: NameHash) -> bool {
         self.writers.extract_if(.., |chosen| *chosen == writer).count() > 0
+    }
+
+    /// Returns true if any login may be a canary now. It counts as failed until it succeeds, so that only one is sent:
+    /// the negative cache does not learn from it, and concurrent ones could lock an account.
+    pub fn begin_unchosen(&mut self, now: ProcessTick) -> bool {
+        let is_due = self.is_due(now);
+        if is_due {
+            self.fail(now);
+        }
+        is_due
     }
 
     /// Notes that the server has answered a canary login, and still looks empty. Those that fail together count as one.

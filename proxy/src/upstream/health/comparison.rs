@@ -43,7 +43,7 @@ impl View {
             ReaderView::LoggedIn(own) => self.symptoms_of_bases(own, as_reader, hides_entries),
             // If every server refuses the reader account, the configuration is wrong and no server is to blame.
             ReaderView::Missing if !hides_entries && as_reader.next().is_some() => vec![Sickness::Empty.into()],
-            ReaderView::Missing | ReaderView::Unknown => {
+            ReaderView::Missing | ReaderView::Unknown | ReaderView::Unanswered => {
                 self.symptoms_of_bases(&self.anonymous, others.iter().map(|other| &other.anonymous), hides_entries)
             }
         };
@@ -93,7 +93,11 @@ impl View {
                 BaseAnswer::Unsynchronized => {
                     elsewhere.any(|it| it == BaseAnswer::Synchronized).then_some(Sickness::Incomplete)
                 }
-                BaseAnswer::Synchronized | BaseAnswer::Entry | BaseAnswer::Forbidden | BaseAnswer::Unknown => None,
+                BaseAnswer::Synchronized
+                | BaseAnswer::Entry
+                | BaseAnswer::CsnUnanswered
+                | BaseAnswer::Forbidden
+                | BaseAnswer::Unknown => None,
             };
             // A suffix that every server denies is most likely hidden, and may well be the one with the people. So it
             // counts as working, or an unused empty database beside it would take the whole server out of use.

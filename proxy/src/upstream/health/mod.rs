@@ -24,6 +24,7 @@ pub(crate) mod availability;
 pub(crate) mod canary_login;
 pub(crate) mod comparison;
 pub(crate) mod failed_logins;
+pub(crate) mod last_checks;
 pub(crate) mod outage;
 mod proof;
 pub(crate) mod server;

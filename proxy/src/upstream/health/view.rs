@@ -14,6 +14,8 @@ pub enum BaseAnswer {
     Unsynchronized,
     /// The entry, which may have a `contextCSN` that is hidden or that nobody has looked for.
     Entry,
+    /// The entry, but the search for its `contextCSN` got no answer.
+    CsnUnanswered,
     /// `insufficientAccessRights`: the server has the entry, but may not show it.
     Forbidden,
     /// `noSuchObject`: the server lacks the entry, or hides it.
@@ -47,9 +49,11 @@ pub type Bases = Vec<(String, BaseAnswer)>;
 /// What the server shows to the reader account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ReaderView {
-    /// There is no reader account, or its login has shown nothing about this server.
+    /// There is no service account, or its password is rejected.
     #[default]
     Unknown,
+    /// The login got no answer, or could not be sent during this check.
+    Unanswered,
     /// The server refuses it, and may not have it.
     Missing,
     /// The answers for the base entries after its login.
@@ -98,10 +102,14 @@ impl BaseAnswer {
     fn completeness(self) -> Option<u8> {
         match self {
             Self::Missing => Some(0),
-            Self::Unsynchronized | Self::Entry | Self::Forbidden => Some(1),
+            Self::Unsynchronized | Self::Entry | Self::CsnUnanswered | Self::Forbidden => Some(1),
             Self::Synchronized => Some(2),
             Self::Fails(_) | Self::Errs(_) | Self::Dropped | Self::Unanswered(_) | Self::Unknown => None,
         }
+    }
+
+    fn is_fault(self) -> bool {
+        matches!(self, Self::Fails(_) | Self::Errs(_) | Self::Dropped | Self::Unanswered(_))
     }
 
     pub(super) fn proves_entry(self) -> bool {
@@ -131,14 +139,16 @@ impl View {
         }
     }
 
-    /// Returns true if this check has learned nothing about an entry or the reader account that the check `before` has
-    /// learned something about, for example because a request has timed out.
-    pub(super) fn knows_less_than(&self, before: &Self) -> bool {
-        let of_reader = match (&self.reader, &before.reader) {
-            (ReaderView::LoggedIn(now), ReaderView::LoggedIn(before)) => knows_less(now, before),
-            (now, before) => *now == ReaderView::Unknown && *before != ReaderView::Unknown,
+    /// Returns this view with the `earlier` answer in place of each request that has timed out or met a fault. Such a
+    /// request does not show that the entries have changed.
+    pub(super) fn completed_by(&self, earlier: &Self) -> Self {
+        let anonymous = completed(&self.anonymous, &earlier.anonymous);
+        let reader = match (&self.reader, &earlier.reader) {
+            (ReaderView::LoggedIn(now), ReaderView::LoggedIn(before)) => ReaderView::LoggedIn(completed(now, before)),
+            (ReaderView::Unanswered, before) if anonymous == earlier.anonymous => before.clone(),
+            (now, _) => now.clone(),
         };
-        of_reader || knows_less(&self.anonymous, &before.anonymous)
+        Self { anonymous, reader, ..*self }
     }
 
     /// Returns true if the server may still be receiving its copy. A base entry without a `contextCSN` does not rule
@@ -147,7 +157,12 @@ impl View {
         let mut answers = self.bases();
         self.is_unsynchronized
             || self.reader == ReaderView::Missing
-            || answers.any(|(_, it)| matches!(it, BaseAnswer::Missing | BaseAnswer::Unsynchronized | BaseAnswer::Entry))
+            || answers.any(|(_, it)| {
+                matches!(
+                    it,
+                    BaseAnswer::Missing | BaseAnswer::Unsynchronized | BaseAnswer::Entry | BaseAnswer::CsnUnanswered
+                )
+            })
     }
 
     /// Returns true if the directory is replicated by OpenLDAP, so that every complete server has a `contextCSN`.
@@ -161,9 +176,18 @@ impl View {
         self.reader == ReaderView::Missing || self.missing_bases().next().is_some()
     }
 
+    pub fn hides_everything(&self) -> bool {
+        self.denies_something() && self.shown_bases().next().is_none()
+    }
+
     /// Returns true if the read of a base entry has timed out, was cut off, or has met a fault of the server.
     pub fn has_unanswered_base(&self) -> bool {
         self.bases().any(|(_, it)| matches!(it, BaseAnswer::Fails(_) | BaseAnswer::Dropped | BaseAnswer::Unanswered(_)))
+    }
+
+    /// Returns true if the server has neither a base entry nor the service account, which access rules cannot explain.
+    pub(super) fn is_certainly_empty(&self) -> bool {
+        self.reader == ReaderView::Missing && self.shown_bases().next().is_none()
     }
 
     pub fn missing_bases(&self) -> impl Iterator<Item = &String> {
@@ -181,7 +205,7 @@ impl View {
     pub(super) fn as_reader(&self) -> Option<&Bases> {
         match &self.reader {
             ReaderView::LoggedIn(bases) => Some(bases),
-            ReaderView::Unknown | ReaderView::Missing => None,
+            ReaderView::Unknown | ReaderView::Unanswered | ReaderView::Missing => None,
         }
     }
 }
@@ -192,10 +216,20 @@ fn has_more(now: &Bases, before: &Bases) -> bool {
     })
 }
 
-fn knows_less(now: &Bases, before: &Bases) -> bool {
-    before.iter().any(|(base, answer)| {
-        answer.completeness().is_some() && answer_for(now, base).and_then(BaseAnswer::completeness).is_none()
-    })
+fn completed(now: &Bases, before: &Bases) -> Bases {
+    let mut bases = now.clone();
+    for (base, answer) in &mut bases {
+        if let Some(earlier) = answer_for(before, base).filter(|earlier| !earlier.is_fault())
+            && (answer.is_fault() || (*answer == BaseAnswer::CsnUnanswered && earlier.proves_entry()))
+        {
+            *answer = earlier;
+        }
+    }
+    // A check that loses its connection does not ask for the remaining bases.
+    if now.last().is_some_and(|(_, answer)| answer.is_fault() || *answer == BaseAnswer::CsnUnanswered) {
+        bases.extend(before.iter().skip(now.len()).cloned());
+    }
+    bases
 }
 
 pub(super) fn answer_for(bases: &Bases, base: &str) -> Option<BaseAnswer> {

@@ -56,6 +56,7 @@ impl Pool {
             if standby_wait.is_none() && running.iter().all(|attempt| attempt.is_overdue) {
                 let is_next = |(_, tier): &&RankedTarget| {
                     may_begin(*tier, need, running.iter().map(|attempt| attempt.server), &full)
+                        && (*tier != Tier::Empty || self.routing.targets().complete_addresses(self.now()).is_empty())
                         && timeouts.left(self.now()) >= MIN_ATTEMPT_TIME
                 };
                 match waiting.next_if(is_next) {
@@ -142,7 +143,7 @@ fn may_begin<'s>(
     let waits_for_full_one = full.iter().any(|(_, other)| need.name().is_some() || *other < tier);
     // A sick server is not tried while a better one may still answer. If the primary pauses beside an empty replica,
     // the replica would win the race and refuse a right password with 49. That is worse than waiting.
-    let waits_for_overdue_one = tier == Tier::Sick && overdue.any(|(_, other)| *other < tier);
+    let waits_for_overdue_one = tier >= Tier::Sick && overdue.any(|(_, other)| *other < tier);
     !waits_for_full_one && !waits_for_overdue_one
 }
 

@@ -51,7 +51,8 @@ pub(super) enum LoginPermission {
 enum Answer {
     Accepted,
     Uncounted(Refusal),
-    MayHaveCounted(Refusal, Group),
+    /// With the groups whose attempt it has used. A server changes its group when a better one is added or removed.
+    MayHaveCounted(Refusal, [bool; 2]),
     /// It may have counted, but another attempt is safe by now, or an administrator has asked for it.
     Ended(Refusal),
 }
@@ -60,6 +61,8 @@ enum Answer {
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
     last: HashMap<Arc<str>, (Answer, ProcessTick)>,
+    /// The configured location of each server that has rejected the password. Unlike the name, it survives a reload.
+    locations: HashMap<Arc<str>, String>,
     /// When a login last waited too long for the lease, or would have.
     slow_lease_at: Option<ProcessTick>,
     /// When the logins that went without the lease would have ended, had they been sent one at a time.
@@ -92,6 +95,24 @@ impl Attempts {
     /// Returns true if a server has accepted the password, and no rejection blocks it.
     pub(super) fn is_accepted(&self) -> bool {
         self.is_known_good && !self.last.values().any(|(answer, _)| matches!(answer, Answer::MayHaveCounted(..)))
+    }
+
+    pub(super) fn locate(&mut self, server: &Arc<str>, location: &str) {
+        self.locations.insert(Arc::clone(server), location.to_owned());
+    }
+
+    /// Returns the rejections that may have counted at the servers whose location or address is among `places`.
+    pub(super) fn rejections_at(&self, places: &HashSet<String>) -> Vec<(Arc<str>, Refusal)> {
+        let mut rejections = Vec::new();
+        for (server, (answer, _)) in &self.last {
+            let has_address = server.split_once(ADDRESS_SEPARATOR).is_some_and(|(_, address)| places.contains(address));
+            if let Answer::MayHaveCounted(refusal, _) = answer
+                && (has_address || self.locations.get(server).is_some_and(|location| places.contains(location)))
+            {
+                rejections.push((Arc::clone(server), *refusal));
+            }
+        }
+        rejections
     }
 
     pub(super) fn permission(&mut self, server: &str, group: Group, now: ProcessTick) -> LoginPermission {
@@ -168,13 +189,15 @@ impl Attempts {
     /// The server may have been an empty replica, and may be filled by now. So it gets another attempt when another
     /// server still accepts the password a minute later.
     pub(super) fn may_lack_account(&mut self, server: &str) -> bool {
-        let Some(&(Answer::MayHaveCounted(refusal, group), at)) = self.last.get(server) else { return false };
+        let Some(&(Answer::MayHaveCounted(refusal, groups), at)) = self.last.get(server) else { return false };
         let is_right = |(answer, then): &(Answer, ProcessTick)| {
             matches!(answer, Answer::Accepted) && then.since(at) >= EMPTY_SERVER_RETRY_DELAY
         };
         if self.last.values().any(is_right) {
             self.last.insert(server.into(), (Answer::Ended(refusal), at));
-            self.retries[group as usize] += 1;
+            for (retries, was_used) in self.retries.iter_mut().zip(groups) {
+                *retries += u32::from(was_used);
+            }
         }
         true
     }
@@ -220,8 +243,13 @@ impl Attempts {
         counted_in: Option<Group>,
         now: ProcessTick,
     ) -> Option<Refusal> {
-        let answer = counted_in.map_or(Answer::Uncounted(refusal), |group| Answer::MayHaveCounted(refusal, group));
-        self.note(server, answer, now)
+        let Some(group) = counted_in else { return self.note(server, Answer::Uncounted(refusal), now) };
+        let mut groups = match self.last.get(server) {
+            Some((Answer::MayHaveCounted(_, groups), _)) => *groups,
+            Some(_) | None => [false; 2],
+        };
+        groups[group as usize] = true;
+        self.note(server, Answer::MayHaveCounted(refusal, groups), now)
     }
 
     pub(super) fn set_forgotten_after(&mut self, time: Option<Duration>) {
@@ -234,6 +262,7 @@ impl Attempts {
         self.fastest_logins.retain(|server, _| is_kept(server));
         self.accepted_by.retain(|server| is_kept(server));
         self.last.retain(|server, (answer, _)| is_kept(server) || matches!(answer, Answer::MayHaveCounted(..)));
+        self.locations.retain(|server, _| self.last.contains_key(server));
     }
 
     fn note(&mut self, server: &Arc<str>, answer: Answer, now: ProcessTick) -> Option<Refusal> {
@@ -249,7 +278,7 @@ impl Attempts {
 impl Answer {
     fn counted_in(self, group: Group) -> Option<Refusal> {
         match self {
-            Self::MayHaveCounted(refusal, own) if own == group => Some(refusal),
+            Self::MayHaveCounted(refusal, groups) if groups[group as usize] => Some(refusal),
             Self::MayHaveCounted(..) | Self::Accepted | Self::Uncounted(_) | Self::Ended(_) => None,
         }
     }

@@ -40,6 +40,10 @@ impl LocalLease {
         }
     }
 
+    pub(super) fn is_held(&self) -> bool {
+        self.permit.available_permits() == 0
+    }
+
     pub(super) fn waiting(&self) -> u32 {
         self.waiting.load(Ordering::Relaxed)
     }

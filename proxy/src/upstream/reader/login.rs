@@ -68,10 +68,6 @@ impl ReaderAccount {
             LoginPermission::Refused(refusal) => Err(ReadError::CredentialsRefused(refusal)),
         }
     }
-
-    fn refused(&self, server: &Arc<str>, refusal: Refusal, counted_in: Option<Group>) -> Option<Refusal> {
-        self.attempts.lock().refused(server, refusal, counted_in, self.clock.now())
-    }
 }
 
 /// What the login of the reader account shows about a server.
@@ -114,9 +110,10 @@ impl Reader {
 
     pub async fn log_in_for_check(&self, connection: &mut UpstreamConnection, limit: Duration) -> CheckLogin {
         // The first survey waits for the other members, which may know that the password is wrong.
-        let Some(login) = self.login.as_ref().filter(|_| !self.surveys.lock().is_empty()) else {
+        let Some(login) = self.login.as_ref().filter(|_| self.is_trial || !self.surveys.lock().is_empty()) else {
             return CheckLogin::Unknown;
         };
+        let lease = &login.leases[self.group_of(&connection.target.name) as usize];
         let hides_missing = self.kind_of_any_server().is_some_and(Kind::hides_missing_accounts);
         match self.log_in(connection, self.deadline(limit)).await {
             Ok(()) => CheckLogin::Accepted,
@@ -126,6 +123,8 @@ impl Reader {
             {
                 CheckLogin::NoAccount
             }
+            // Another login is still finding out whether its rejection only means that a server is empty.
+            Err(ReadError::CredentialsRefused(_)) if lease.is_held() => CheckLogin::Unknown,
             Err(ReadError::CredentialsRefused(Refusal { code, .. }) | ReadError::Failed(code)) => {
                 CheckLogin::Failed(code)
             }
@@ -198,8 +197,30 @@ impl Reader {
         if login.may_bypass_lease(server, group)? { Ok(None) } else { lease.await }
     }
 
+    fn refused(
+        &self,
+        login: &ReaderAccount,
+        server: &Arc<str>,
+        refusal: Refusal,
+        counted_in: Option<Group>,
+    ) -> Option<Refusal> {
+        let location = server.split(['/', ADDRESS_SEPARATOR]).next().and_then(|upstream| self.locations.get(upstream));
+        let mut attempts = login.attempts.lock();
+        if let Some(location) = location {
+            attempts.locate(server, location);
+        }
+        attempts.refused(server, refusal, counted_in, login.clock.now())
+    }
+
+    /// Takes over a rejection of the same password, which another reader has received.
+    pub(super) fn note_rejection(&self, login: &ReaderAccount, server: &Arc<str>, refusal: Refusal) {
+        let group = self.group_of(server.split(ADDRESS_SEPARATOR).next().unwrap_or_default());
+        self.refused(login, server, refusal, Some(group));
+    }
+
+    /// A trial has one attempt for all servers.
     fn group_of(&self, server: &str) -> Group {
-        if self.preferred.lock().as_deref() == Some(server) { Group::Preferred } else { Group::Others }
+        if self.is_trial || self.preferred.lock().as_deref() == Some(server) { Group::Preferred } else { Group::Others }
     }
 
     /// Waits until this member of the cluster may try the password.
@@ -218,7 +239,7 @@ impl Reader {
             Ok(Ok(report)) => Ok(Some(report)),
             Ok(Err(Refused::Before(code))) => {
                 let refusal = Refusal::of(code, None);
-                login.refused(server, refusal, Some(group));
+                self.refused(login, server, refusal, Some(group));
                 Err(ReadError::CredentialsRefused(refusal))
             }
             Ok(Err(Refused::Busy)) | Err(_) => Err(ReadError::Busy),
@@ -255,7 +276,8 @@ impl Reader {
             _ => {}
         }
         // Before anything is awaited, so that no other session tries the password meanwhile.
-        if login.refused(&server, refusal, refusal.may_count().then_some(group)).is_none() {
+        let earlier = self.refused(login, &server, refusal, refusal.may_count().then_some(group));
+        if earlier.is_none() {
             tracing::warn!(upstream = %connection.target.name, code = result, "the directory refuses the reader account");
         }
         if !refusal.may_count() {
@@ -263,9 +285,13 @@ impl Reader {
         }
         let deadline = self.deadline(REFUSAL_DIAGNOSIS_TIMEOUT);
         let lacks_account = self.lacks_account(connection, name, verdict.as_ref(), deadline).await;
-        if matches!(lacks_account, Ok(true)) {
+        // If an empty slapd stalls or restarts just now, its rejection must not end the logins in its group for good.
+        let seems_unchanged = earlier.is_some_and(Refusal::is_of_missing_account)
+            && self.lacks_policy_control(verdict.as_ref())
+            && !self.kind_of_any_server().is_some_and(Kind::hides_missing_accounts);
+        if *lacks_account.as_ref().unwrap_or(&seems_unchanged) {
             let refusal = refusal.of_missing_account();
-            login.refused(&server, refusal, None);
+            self.refused(login, &server, refusal, None);
             return Err(ReadError::CredentialsRefused(refusal));
         }
         let report = match report {
@@ -277,6 +303,10 @@ impl Reader {
         }
         lacks_account?;
         Err(ReadError::CredentialsRefused(refusal))
+    }
+
+    fn lacks_policy_control(&self, verdict: Option<&Verdict>) -> bool {
+        self.asks_for_policy && verdict.is_some_and(|it| !it.has_password_policy_control())
     }
 
     /// Returns true if a server that has refused `name` shows that it has no such entry, as an empty replica does.
@@ -297,11 +327,11 @@ impl Reader {
             }
             // These also deny an entry that they hide, but they send the policy control for every entry that they have.
             // While OpenDJ rebuilds its indexes, it has none, and answers every bind with a bare 49.
-            Some(Kind::OpenLdap | Kind::OpenDj) => {
-                let code = self.search(connection, search, deadline).await?.code;
-                let lacks_control = self.asks_for_policy && verdict.is_some_and(|it| !it.has_password_policy_control());
-                Ok(lacks_control && matches!(code, code::NO_SUCH_OBJECT | code::UNWILLING_TO_PERFORM))
-            }
+            Some(Kind::OpenLdap | Kind::OpenDj) => match self.search(connection, search, deadline).await?.code {
+                code::NO_SUCH_OBJECT | code::UNWILLING_TO_PERFORM => Ok(self.lacks_policy_control(verdict)),
+                fault @ (code::BUSY | code::UNAVAILABLE) => Err(ReadError::Failed(fault)),
+                _ => Ok(false),
+            },
         }
     }
 }

@@ -17,12 +17,13 @@ mod login;
 mod refusal;
 pub(crate) mod search;
 mod search_limit;
+mod server_change;
 mod server_set;
 mod surveys;
 mod to_recheck;
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -44,6 +45,7 @@ pub use self::login::CheckLogin;
 use self::login::ReaderAccount;
 pub use self::refusal::obstacle_in;
 pub use self::search_limit::SearchLimit;
+pub use self::server_change::{ServerChange, Trial};
 use self::server_set::ServerSet;
 use self::surveys::Survey;
 use self::to_recheck::{AccountsToRecheck, Finding};
@@ -69,6 +71,10 @@ pub struct Reader {
     /// `None`: anonymous.
     login: Option<Arc<ReaderAccount>>,
     servers: ServerSet,
+    /// By name of the upstream.
+    locations: HashMap<String, String>,
+    /// True if it only tests the servers of a change that waits.
+    is_trial: bool,
     /// True from a change of the servers until one of them accepts a password. Until then, a password gets a new attempt
     /// even if the former servers have rejected it, because its file may have arrived before the change.
     is_move_open: AtomicBool,
@@ -112,25 +118,26 @@ pub(super) struct Answer {
 }
 
 impl Reader {
-    /// Creates the reader of a configuration, if it has one.
-    pub fn build(loaded: &Loaded, metrics: &Metrics, previous: Option<&Self>) -> Option<Arc<Self>> {
+    /// Creates the reader of a configuration, if it has one. It knows of no earlier login; see [`ServerChange`] for reloads.
+    pub fn build(loaded: &Loaded, metrics: &Metrics) -> Option<Arc<Self>> {
+        let login = loaded.material.directory_login.clone().map(|account| Arc::new(ReaderAccount::new(account, None)));
+        Self::with_login(loaded, metrics, login, None).map(Arc::new)
+    }
+
+    fn with_login(
+        loaded: &Loaded,
+        metrics: &Metrics,
+        login: Option<Arc<ReaderAccount>>,
+        previous: Option<&Self>,
+    ) -> Option<Self> {
         let directory = loaded.config.directory.as_ref()?;
-        let servers = ServerSet::of(&loaded.config.upstreams);
-        let has_moved = previous.is_some_and(|previous| previous.servers != servers);
-        let is_move_open = has_moved || previous.is_some_and(|previous| previous.is_move_open.load(Ordering::Relaxed));
-        let login = loaded.material.directory_login.as_ref().map(|account| {
-            let old = previous.and_then(|previous| previous.login.as_ref());
-            let same = old.filter(|old| old.account == *account && (!has_moved || old.attempts.lock().is_accepted()));
-            if let Some(same) = same.filter(|_| has_moved) {
-                same.attempts.lock().note_new_servers(servers);
-            }
-            let fresh = || Arc::new(ReaderAccount::new(account.clone(), is_move_open.then_some(servers)));
-            same.cloned().unwrap_or_else(fresh)
-        });
-        Some(Arc::new(Self {
+        let upstreams = &loaded.config.upstreams;
+        Some(Self {
             login,
-            servers,
-            is_move_open: is_move_open.into(),
+            servers: ServerSet::of(upstreams),
+            locations: upstreams.iter().map(|it| (it.name.clone(), server_set::location(it))).collect(),
+            is_trial: false,
+            is_move_open: false.into(),
             coordinator: OnceLock::new(),
             preferred: Mutex::default(),
             asks_for_policy: loaded.config.cache.request_password_policy != RequestPasswordPolicy::Never,
@@ -154,7 +161,7 @@ impl Reader {
             too_many_logins_at: Mutex::default(),
             surveying: Semaphore::new(1),
             refill_turn: Semaphore::new(1),
-        }))
+        })
     }
 
     /// Returns `directory.baseDNs`.

@@ -10,14 +10,15 @@ pub(super) struct ServerSet(pub(super) [u8; 32]);
 
 impl ServerSet {
     pub(super) fn of(upstreams: &[Upstream]) -> Self {
-        let location = |upstream: &Upstream| {
-            let name = upstream.host.as_deref().or(upstream.discover.as_ref().map(|discover| discover.name()));
-            match &upstream.socket {
-                Some(path) => format!("{}\n", path.display()),
-                None => format!("{}:{}\n", name.unwrap_or_default().to_ascii_lowercase(), upstream.effective_port()),
-            }
-        };
         let locations: BTreeSet<String> = upstreams.iter().map(location).collect();
         Self(blake3::hash(String::from_iter(locations).as_bytes()).into())
+    }
+}
+
+pub(super) fn location(upstream: &Upstream) -> String {
+    let name = upstream.host.as_deref().or(upstream.discover.as_ref().map(|discover| discover.name()));
+    match &upstream.socket {
+        Some(path) => format!("{}\n", path.display()),
+        None => format!("{}:{}\n", name.unwrap_or_default().to_ascii_lowercase(), upstream.effective_port()),
     }
 }

@@ -34,12 +34,23 @@ impl Routing {
         self.targets.borrow().iter().any(|target| target.state.may_hide_entries())
     }
 
-    /// Returns the server that has chosen the name of this bind as a canary, if there is one. That holds for one bind.
+    /// Returns the server that this bind tests as a canary, if there is one.
     pub(in crate::upstream) fn begin_canary_login(&self, bind: &Bind) -> Option<Arc<Target>> {
         let targets = self.targets();
         let name = NameHash::of(bind.name());
         let mut suspects = targets.iter().filter(|it| bind.method() == Method::Password && it.state.may_hide_entries());
-        suspects.find(|target| target.state.change_health(|health| health.canary_logins.begin(name))).cloned()
+        // Otherwise, a primary that never recovers would keep all clients from a standby that only hides its entries.
+        let now = self.now();
+        let preferred = targets.complete_addresses(now);
+        let fails_anyway = !preferred.is_empty() && preferred.iter().all(|it| it.health().is_long_degraded(now));
+        let found = suspects.find(|target| {
+            let takes_any =
+                fails_anyway && target.state.addresses.listed().iter().any(|it| !it.health().is_certainly_empty());
+            target
+                .state
+                .change_health(|it| it.canary_logins.begin(name) || (takes_any && it.canary_logins.begin_unchosen(now)))
+        });
+        found.cloned()
     }
 
     /// Reads the denied entries with the rights of the writer, if it has logged in. The login alone proves nothing,

@@ -104,6 +104,11 @@ impl Address {
         !self.is_healthy() && self.health().sickness().is_some_and(Sickness::lacks_entries)
     }
 
+    /// See [`AddressHealth::outranks_empty`].
+    pub fn outranks_empty(&self, now: ProcessTick) -> bool {
+        self.health().outranks_empty(self.last_heard(), now)
+    }
+
     pub(super) fn awaits_binds(&self) -> bool {
         self.awaits_binds.load(Ordering::Relaxed)
     }
@@ -206,6 +211,23 @@ impl Addresses {
     pub fn all(&self) -> Vec<Arc<Address>> {
         let known = self.0.lock();
         [&known.listed[..], &known.former].concat()
+    }
+
+    /// Returns the addresses that get binds in preference to an empty server.
+    pub fn complete(&self, now: ProcessTick) -> Vec<Arc<Address>> {
+        let known = self.0.lock();
+        known.listed.iter().filter(|address| !known.is_name_gone && address.outranks_empty(now)).cloned().collect()
+    }
+
+    pub fn have_connections(&self) -> bool {
+        self.all().iter().any(|address| address.has_connections())
+    }
+
+    /// Continues with the health and the connections of `former`. Returns false if this server has no such address.
+    pub(super) fn adopt(&self, former: &Arc<Address>) -> bool {
+        let mut known = self.0.lock();
+        let same = known.listed.iter_mut().find(|address| address.socket == former.socket);
+        same.map(|address| *address = former.clone()).is_some()
     }
 
     /// Returns false if all addresses are down or sick.

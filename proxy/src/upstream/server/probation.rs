@@ -34,6 +34,14 @@ impl Probation {
         }
     }
 
+    /// Continues the probation that this server had under another name.
+    pub fn inherit(&self, former: &Self) {
+        match former.take_failures() {
+            Some(failures) => self.failures.lock().append(failures),
+            None => self.note_success(),
+        }
+    }
+
     /// Returns the failures to withdraw when the server is removed.
     pub fn take_failures(&self) -> Option<ProvisionalFailures> {
         (!self.has_authenticated()).then(|| std::mem::take(&mut *self.failures.lock()))

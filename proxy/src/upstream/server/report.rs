@@ -1,5 +1,6 @@
 //! Passes what checks and clients find at a server on to its health, and logs what changes.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bindproxy_core::store::{ProvisionalFailures, Verdict};
@@ -38,6 +39,18 @@ impl Target {
         now: ProcessTick,
     ) -> Option<ProvisionalFailures> {
         self.update(address, |health| health.sweep(is_distrusted, is_any_healthy, now))
+    }
+
+    /// Takes over an address of a `former` server, with its health. Returns false if this server has no such address.
+    pub fn adopt(&self, former: &Self, address: &Arc<Address>) -> bool {
+        let is_adopted =
+            (address.socket.is_some() || former.endpoint == self.endpoint) && self.state.addresses.adopt(address);
+        if is_adopted {
+            let canary_logins = former.state.change_health(|health| health.canary_logins.clone());
+            self.state.change_health(|health| health.canary_logins = canary_logins);
+            self.update(address, |_| {});
+        }
+        is_adopted
     }
 
     fn update<R>(&self, address: &Address, change: impl FnOnce(&mut AddressHealth) -> R) -> R {

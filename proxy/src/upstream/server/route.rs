@@ -29,17 +29,45 @@ pub struct Route {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     Current,
+    /// DNS has stopped listing its server, perhaps only in one response, so its clients stay.
+    Unlisted {
+        since: ProcessTick,
+    },
     /// The configuration no longer allows it, but no other server works, so its clients stay.
     Outdated,
     /// Its clients must leave.
     Retired {
         since: ProcessTick,
+        /// The deadline for open paged searches and transactions. `None` if the connection is no longer trusted.
+        finish_by: Option<ProcessTick>,
     },
+}
+
+/// The times of a paged search or a transaction, which cannot continue on another connection.
+#[derive(Clone, Copy, Debug)]
+pub struct Progress {
+    pub began: ProcessTick,
+    pub last_step: ProcessTick,
+}
+
+impl Progress {
+    /// Many clients never finish their paged search.
+    pub const TIMEOUT: Duration = Duration::from_secs(30);
+
+    pub fn beginning(now: ProcessTick) -> Self {
+        Self { began: now, last_step: now }
+    }
 }
 
 impl Route {
     pub fn standing(&self) -> Standing {
         *self.standing.lock()
+    }
+
+    /// Returns true if the server was removed, but this work keeps its client there for now.
+    pub fn lets_finish(&self, work: Progress, now: ProcessTick) -> bool {
+        let Standing::Retired { since, finish_by: Some(deadline) } = self.standing() else { return false };
+        work.began <= since && now.since(work.last_step) < Progress::TIMEOUT && now < deadline
     }
 }
 

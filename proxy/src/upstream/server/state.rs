@@ -147,6 +147,11 @@ impl TargetState {
             || (!listed.is_empty() && listed.iter().all(|address| address.health().sickness().is_some()))
     }
 
+    /// Returns true if a connection could only reach an address that lacks entries.
+    pub fn lacks_entries(&self, now: ProcessTick) -> bool {
+        self.addresses.listed().iter().any(|address| address.lacks_entries()) && self.addresses.complete(now).is_empty()
+    }
+
     /// Returns whether the last check came back to this proxy.
     pub fn leads_back(&self) -> bool {
         self.health.lock().leads_back()

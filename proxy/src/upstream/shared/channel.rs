@@ -122,9 +122,11 @@ impl Channel {
 
     /// Restarts the time for the request of the next page. `endings` are sent if the session leaves its place now.
     pub fn note_page(&self, endings: Vec<Vec<u8>>, now: ProcessTick) {
-        if self.has_paging_place() {
+        if self.has_paging_place()
+            && let PagingPlace::Taken(_, progress) = &mut *self.connection.paging.borrow_mut()
+        {
             self.queue.endings.set(endings.into());
-            self.connection.paging.replace(PagingPlace::Taken(self.queue.clone(), now));
+            progress.last_step = now;
         }
     }
 

@@ -20,7 +20,7 @@ use crate::net::outbox::Outbox;
 use crate::upstream::connection::{PROBE_AFTER_IDLE, ServerState, UpstreamConnection};
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
-use crate::upstream::server::route::Route;
+use crate::upstream::server::route::{Progress, Route};
 use crate::upstream::server::session_slots::SessionSlot;
 
 /// After reading this many bytes of answers, the connection yields so that the sessions can pass them on.
@@ -47,7 +47,7 @@ pub enum Role {
 pub enum PagingPlace {
     Free,
     /// With the time of the last page.
-    Taken(Rc<ChannelQueue>, ProcessTick),
+    Taken(Rc<ChannelQueue>, Progress),
     /// Free as soon as the directory has dropped the last client's requests and searches, and answered the proxy's own. A
     /// late page would replace the next cookie.
     Left,

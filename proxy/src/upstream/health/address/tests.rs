@@ -14,7 +14,7 @@ fn checked(answers: &[BaseAnswer]) -> AddressHealth {
 fn check(health: &mut AddressHealth, answer: BaseAnswer, at: u64) {
     health.record_success();
     health.record_check(view(&[answer]), ProcessTick(at));
-    health.diagnose(&[&view(&[Entry])], &HealthCheck::default(), ProcessTick(at));
+    health.diagnose(&[&shown(&view(&[Entry]))], &HealthCheck::default(), ProcessTick(at));
 }
 
 fn advice(health: &AddressHealth, opened: u64, last_heard: u64, is_another_healthy: bool, now: u64) -> Advice {
@@ -37,13 +37,13 @@ fn two_bad_checks_make_a_server_sick_and_one_good_check_makes_it_healthy() {
 #[test]
 fn an_empty_replica_cannot_replace_a_server_that_has_failed_during_its_last_checks() {
     let health = checked(&[Entry, BaseAnswer::Dropped, Unanswered(Duration::from_secs(3))]);
-    let old = health.view_for_replacement().unwrap();
+    let old = health.answered_view().unwrap();
     assert!(view(&[Missing]).obstacle_to_replacing(&[old]).is_some());
     assert!(view(&[Entry]).obstacle_to_replacing(&[old]).is_none());
 }
 
 #[test]
-fn one_interrupted_check_of_the_primary_keeps_a_replica_empty_and_a_second_does_not() {
+fn a_replica_stays_empty_however_many_checks_of_the_primary_are_interrupted() {
     let hidden = |reader| View { reader, ..view(&[Missing]) };
     let logged_in = |answer| hidden(ReaderView::LoggedIn(view(&[answer]).anonymous));
     let timeout = Unanswered(Duration::from_secs(3));
@@ -53,7 +53,8 @@ fn one_interrupted_check_of_the_primary_keeps_a_replica_empty_and_a_second_does_
         (view(&[Entry]), view(&[BaseAnswer::Dropped]), view(&[Missing])),
         (view(&[Entry]), view(&[BaseAnswer::Errs(80)]), view(&[Missing])),
         (logged_in(Entry), logged_in(timeout), logged_in(Missing)),
-        (logged_in(Entry), hidden(ReaderView::Unknown), hidden(ReaderView::Missing)),
+        (logged_in(Entry), hidden(ReaderView::Unanswered), hidden(ReaderView::Missing)),
+        (view(&[BaseAnswer::Synchronized]), view(&[BaseAnswer::CsnUnanswered]), view(&[BaseAnswer::Unsynchronized])),
     ];
     for (complete, interrupted, empty) in table {
         let mut primary = AddressHealth::default();
@@ -61,10 +62,9 @@ fn one_interrupted_check_of_the_primary_keeps_a_replica_empty_and_a_second_does_
         let is_healthy = [&complete, &interrupted, &interrupted].map(|seen| {
             primary.observe(Observation::Checked { view: seen.clone(), began: ProcessTick(0) });
             let views = primary.views_for_comparison(ProcessTick(0), ProcessTick(0)).unwrap();
-            let other = views.beside(&replica);
-            is_healthy_beside(&mut replica, &empty, other, 0)
+            is_healthy_compared_with(&mut replica, &empty, &views, 0)
         });
-        assert_eq!(is_healthy, [false, false, true], "{interrupted:?}");
+        assert_eq!(is_healthy, [false; 3], "{interrupted:?}");
     }
 }
 
@@ -74,8 +74,7 @@ fn a_change_at_all_servers_does_not_count_against_the_one_that_is_checked_first(
         let mut first = AddressHealth::default();
         let second = checked(&[Entry, answer]);
         let views = second.views_for_comparison(ProcessTick(0), ProcessTick(10_000)).unwrap();
-        let other = views.beside(&first);
-        assert!(is_healthy_beside(&mut first, &view(&[answer]), other, 10_000), "{answer:?}");
+        assert!(is_healthy_compared_with(&mut first, &view(&[answer]), &views, 10_000), "{answer:?}");
     }
 }
 
@@ -85,9 +84,9 @@ fn an_empty_replica_stays_empty_when_one_check_cannot_log_the_reader_account_in(
     let other = hidden(ReaderView::LoggedIn(view(&[Entry]).anonymous));
     let mut replica = AddressHealth::default();
     assert!(!is_healthy_beside(&mut replica, &hidden(ReaderView::Missing), &other, 0));
-    for own in [hidden(ReaderView::Unknown), hidden(ReaderView::Missing)] {
+    for own in [hidden(ReaderView::Unanswered), hidden(ReaderView::Missing)] {
         replica.observe(Observation::Checked { view: own, began: ProcessTick(0) });
-        replica.diagnose(&[&other], &HealthCheck::default(), ProcessTick(0));
+        replica.diagnose(&[&shown(&other)], &HealthCheck::default(), ProcessTick(0));
         assert_eq!(replica.sickness(), Some(Sickness::Empty));
         assert_eq!(replica.entries_to_prove(b"uid=ann,dc=0"), ["uid=ann,dc=0"]);
     }
@@ -123,6 +122,14 @@ fn a_server_that_hides_its_entries_looks_empty_again_when_another_accepts_what_i
 
 /// Returns whether the server is healthy after two checks that show `own` beside `other`.
 fn is_healthy_beside(health: &mut AddressHealth, own: &View, other: &View, at: u64) -> bool {
+    is_healthy_compared_with(health, own, &shown(other), at)
+}
+
+fn shown(view: &View) -> ComparedViews {
+    ComparedViews { latest: Some(view.clone()), answered: view.clone() }
+}
+
+fn is_healthy_compared_with(health: &mut AddressHealth, own: &View, other: &ComparedViews, at: u64) -> bool {
     for _ in 0..2 {
         health.observe(Observation::Checked { view: own.clone(), began: ProcessTick(at) });
         health.diagnose(&[other], &HealthCheck::default(), ProcessTick(at));

@@ -99,6 +99,8 @@ pub struct Group {
     /// The sessions that wait for a paging place.
     pagers: RefCell<VecDeque<Rc<ChannelQueue>>>,
     opening: anonymous::Opening,
+    /// True if the last sweep has found a connection that must leave its server.
+    was_leaving: Cell<bool>,
 }
 
 impl Group {
@@ -113,6 +115,7 @@ impl Group {
             connections: RefCell::default(),
             pagers: RefCell::default(),
             opening: anonymous::Opening::default(),
+            was_leaving: Cell::new(false),
         })
     }
 
@@ -268,14 +271,16 @@ impl Group {
             let Some(route) = &shared.route else { continue };
             match pool.routing.targets().advice(route, shared.opened, pool.now()) {
                 Advice::Stay => continue,
-                Advice::Leave if shared.is_serving() => shared.role.set(Role::Retiring),
-                Advice::Leave => {}
-                Advice::CutOff => drop(shared.end()),
+                Advice::CutOff if !self.is_finishing(&shared) => drop(shared.end()),
+                Advice::Leave if self.is_overdue(&shared) => drop(shared.end()),
+                Advice::Leave | Advice::CutOff if shared.is_serving() => shared.role.set(Role::Retiring),
+                Advice::Leave | Advice::CutOff => {}
             }
             has_left = true;
         }
         self.tidy();
-        if has_left {
+        // A session that was still at work during the last sweep may have lost its connection since.
+        if self.was_leaving.replace(has_left) || has_left {
             self.dismiss_stranded();
         }
     }
@@ -320,7 +325,9 @@ impl Group {
         if self.kind == Kind::LoggedIn {
             let queues = self.queues.borrow();
             let stranded = queues.values().filter(|queue| !queue.is_busy() && self.choose(queue).is_none());
-            stranded.for_each(|queue| queue.lose());
+            stranded
+                .filter(|queue| !self.paged_by(queue).is_some_and(|shared| self.is_finishing(&shared)))
+                .for_each(|queue| queue.lose());
         }
     }
 }

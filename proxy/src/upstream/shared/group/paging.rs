@@ -6,11 +6,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::Group;
+use crate::upstream::server::route::{Progress, Standing};
 use crate::upstream::shared::connection::{PagingPlace, Role, SharedConnection};
 use crate::upstream::shared::queue::ChannelQueue;
 
 /// A client that does not ask for the next page within this time loses its place, if the place or its connection is needed.
-pub const NEXT_PAGE_TIMEOUT: Duration = Duration::from_secs(30);
+pub const NEXT_PAGE_TIMEOUT: Duration = Progress::TIMEOUT;
 
 impl Group {
     /// Puts a session into the queue for a place. It is woken when it has one, or when it has no connection left.
@@ -50,10 +51,23 @@ impl Group {
                     *place = PagingPlace::Left;
                 } else if let Some(queue) = pagers.remove(first) {
                     queue.wake();
-                    *place = PagingPlace::Taken(queue, self.resources.pool.now());
+                    *place = PagingPlace::Taken(queue, Progress::beginning(self.resources.pool.now()));
                 }
             }
         }
+    }
+
+    /// Returns true if a paged search still holds this connection after the deadline at its removed server.
+    pub(super) fn is_overdue(&self, shared: &SharedConnection) -> bool {
+        let standing = shared.route.as_ref().map(|route| route.standing());
+        let Some(Standing::Retired { since: _, finish_by: Some(deadline) }) = standing else { return false };
+        matches!(*shared.paging.borrow(), PagingPlace::Taken(..)) && self.resources.pool.now() >= deadline
+    }
+
+    /// Returns true while a paged search keeps this connection open although its server was removed.
+    pub(super) fn is_finishing(&self, shared: &SharedConnection) -> bool {
+        let PagingPlace::Taken(_, progress) = *shared.paging.borrow() else { return false };
+        shared.route.as_ref().is_some_and(|route| route.lets_finish(progress, self.resources.pool.now()))
     }
 
     pub fn free_forgotten_places(&self) {
@@ -61,8 +75,8 @@ impl Group {
         for shared in
             self.connections.borrow().iter().filter(|shared| is_waited_for || shared.role.get() == Role::Retiring)
         {
-            let is_forgotten = matches!(&*shared.paging.borrow(), PagingPlace::Taken(queue, last_page)
-                if !queue.is_busy() && self.resources.pool.now().since(*last_page) >= NEXT_PAGE_TIMEOUT);
+            let is_forgotten = matches!(&*shared.paging.borrow(), PagingPlace::Taken(queue, progress)
+                if !queue.is_busy() && self.resources.pool.now().since(progress.last_step) >= NEXT_PAGE_TIMEOUT);
             if is_forgotten {
                 shared.vacate_paging_place();
             }

@@ -1,0 +1,73 @@
+//! What the recent health checks have seen at one address.
+//!
+//! Faults are judged by the latest checks. Missing entries are judged by the *last answered view*, which keeps the last
+//! answer to each request, so that no timeout can make an empty replica look healthy.
+
+use bindproxy_core::time::ProcessTick;
+
+use super::comparison::Symptom;
+use super::view::View;
+
+#[derive(Debug)]
+pub(super) struct LastChecks {
+    pub(super) latest: Check,
+    pub(super) previous: Option<Check>,
+    /// When the latest check began.
+    pub(super) at: ProcessTick,
+    /// When the last check began that saw other entries than the latest one does. The change came after that.
+    pub(super) changed_after: ProcessTick,
+}
+
+#[derive(Debug)]
+pub(super) struct Check {
+    pub(super) seen: View,
+    /// The last answered view after this check.
+    pub(super) answered: View,
+}
+
+/// What an address shows to those that are compared with it.
+#[derive(Debug)]
+pub struct ComparedViews {
+    /// `None` if its last check is too old.
+    pub latest: Option<View>,
+    pub answered: View,
+}
+
+impl LastChecks {
+    pub(super) fn after(before: Option<Self>, seen: View, at: ProcessTick) -> Self {
+        let Some(before) = before else {
+            let latest = Check { answered: seen.clone(), seen };
+            return Self { latest, previous: None, at, changed_after: ProcessTick(0) };
+        };
+        let answered = seen.completed_by(&before.latest.answered);
+        let changed_after =
+            if before.latest.answered.has_same_entries(&answered) { before.changed_after } else { before.at };
+        Self { latest: Check { seen, answered }, previous: Some(before.latest), at, changed_after }
+    }
+
+    /// Returns true if both of the last two checks have seen this.
+    pub(super) fn both(&self, holds: fn(&View) -> bool) -> bool {
+        holds(&self.latest.seen) && self.previous.as_ref().is_some_and(|previous| holds(&previous.seen))
+    }
+}
+
+impl Check {
+    /// Returns what is wrong with the server, missing entries first.
+    ///
+    /// The earlier answers of the `others` count only against a server that `has_lacked_entries` already. Otherwise, a
+    /// change of the access rules would take the last working server out of use while another one stalls.
+    pub(super) fn symptoms(
+        &self,
+        others: &[&ComparedViews],
+        has_lacked_entries: bool,
+        hides_entries: bool,
+    ) -> Vec<Symptom> {
+        let latest: Vec<&View> = others.iter().filter_map(|other| other.latest.as_ref()).collect();
+        let answered: Vec<&View> = others.iter().map(|other| &other.answered).collect();
+        let mut symptoms = self.answered.symptoms(if has_lacked_entries { &answered } else { &latest }, hides_entries);
+        symptoms.retain(|symptom| symptom.diagnosis.sickness.lacks_entries());
+        let faults = self.seen.symptoms(&latest, hides_entries).into_iter();
+        symptoms.extend(faults.filter(|symptom| !symptom.diagnosis.sickness.lacks_entries()));
+        symptoms
+    }
+}

@@ -1,0 +1,122 @@
+//! Decides whether a change of the servers gives the service account's password a new attempt.
+//!
+//! A rejection holds while a server that has given it stays configured. Otherwise, each edit of the server list would
+//! add failures until the account is locked. Once all those servers are gone, the password may be meant for the new ones.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use parking_lot::Mutex;
+
+use super::Reader;
+use super::login::ReaderAccount;
+use super::refusal::Refusal;
+use super::server_set::{ServerSet, location};
+use crate::config::Loaded;
+use crate::metrics::Metrics;
+use crate::upstream::server::Target;
+
+/// A new configuration, compared with the active one.
+pub struct ServerChange<'a> {
+    loaded: &'a Loaded,
+    servers: ServerSet,
+    /// The locations and the addresses of the new configuration's servers.
+    places: HashSet<String>,
+    previous: Option<&'a Reader>,
+}
+
+impl<'a> ServerChange<'a> {
+    /// `targets` are the servers of `loaded`, after their names were resolved.
+    pub fn new<'t>(
+        loaded: &'a Loaded,
+        targets: impl Iterator<Item = &'t Arc<Target>>,
+        previous: Option<&'a Reader>,
+    ) -> Self {
+        let upstreams = &loaded.config.upstreams;
+        let sockets = targets.flat_map(|target| target.state.addresses.all()).filter_map(|address| address.socket);
+        let places = sockets.map(|socket| socket.to_string()).chain(upstreams.iter().map(location)).collect();
+        Self { loaded, servers: ServerSet::of(upstreams), places, previous }
+    }
+
+    /// Returns the reader for the time after the change.
+    pub fn reader(&self, metrics: &Metrics) -> Option<Arc<Reader>> {
+        let has_moved = self.previous.is_some_and(|previous| previous.servers != self.servers);
+        let is_move_open = has_moved || self.previous.is_some_and(|it| it.is_move_open.load(Ordering::Relaxed));
+        let mut kept = self.active_account();
+        if let Some(account) = kept.filter(|_| has_moved) {
+            let mut attempts = account.attempts.lock();
+            if attempts.is_accepted() || !attempts.rejections_at(&self.places).is_empty() {
+                attempts.note_new_servers(self.servers);
+            } else {
+                kept = None;
+            }
+        }
+        let login = kept.cloned().or_else(|| self.new_account(is_move_open));
+        let reader = Reader::with_login(self.loaded, metrics, login, self.previous)?;
+        Some(Arc::new(Reader { is_move_open: is_move_open.into(), ..reader }))
+    }
+
+    /// Returns the account in use, unless the change has another name or password.
+    fn active_account(&self) -> Option<&'a Arc<ReaderAccount>> {
+        self.previous?.login.as_ref().filter(|account| self.has_credentials_of(account))
+    }
+
+    fn has_credentials_of(&self, other: &ReaderAccount) -> bool {
+        self.loaded.material.directory_login.as_ref() == Some(&other.account)
+    }
+
+    fn new_account(&self, has_moved: bool) -> Option<Arc<ReaderAccount>> {
+        let account = self.loaded.material.directory_login.clone()?;
+        Some(Arc::new(ReaderAccount::new(account, has_moved.then_some(self.servers))))
+    }
+
+    /// Returns the rejections of `account` that still hold after the change.
+    fn rejections(&self, account: &ReaderAccount) -> Vec<(Arc<str>, Refusal)> {
+        if self.has_credentials_of(account) { account.attempts.lock().rejections_at(&self.places) } else { Vec::new() }
+    }
+}
+
+/// The service account's logins at the servers of a change that waits. They are kept apart from those at the active
+/// servers, where a rejection would end account state tracking, and they outlast each repetition of the check.
+#[derive(Default)]
+pub struct Trial(Mutex<Option<(ServerSet, Arc<ReaderAccount>)>>);
+
+impl Trial {
+    /// Returns the reader that tests the servers of `change`, or `None` if no password may be sent.
+    pub fn reader(&self, change: &ServerChange<'_>, metrics: &Metrics) -> Option<Reader> {
+        // If the servers stay the same, a new password may belong to another change that is still rejected.
+        let is_same = change.previous.is_some_and(|previous| previous.servers == change.servers);
+        if is_same || change.active_account().is_some_and(|account| !change.rejections(account).is_empty()) {
+            return None;
+        }
+        let mut last = self.0.lock();
+        let account = match last.take() {
+            Some((servers, account)) if servers == change.servers && change.has_credentials_of(&account) => account,
+            Some((_, account)) if !change.rejections(&account).is_empty() => account,
+            Some(_) | None => change.new_account(true)?,
+        };
+        *last = Some((change.servers, account.clone()));
+        Some(Reader { is_trial: true, ..Reader::with_login(change.loaded, metrics, Some(account), None)? })
+    }
+
+    /// Returns why the service account cannot log in at the servers of `change`, if its password is rejected.
+    pub fn rejection(&self, change: &ServerChange<'_>) -> Option<String> {
+        let last = self.0.lock();
+        let accounts = change.active_account().into_iter().chain(last.iter().map(|(_, account)| account));
+        accounts.flat_map(|account| change.rejections(account)).map(|(_, refusal)| refusal.to_string()).min()
+    }
+
+    /// Keeps the reader of an applied change from repeating an attempt of the trial.
+    pub fn pass_rejections_to(&self, reader: &Reader, change: &ServerChange<'_>) {
+        if let Some(((_, tried), login)) = self.0.lock().as_ref().zip(reader.login.as_ref()) {
+            for (server, refusal) in change.rejections(tried) {
+                reader.note_rejection(login, &server, refusal);
+            }
+        }
+    }
+
+    pub fn end(&self) {
+        *self.0.lock() = None;
+    }
+}

@@ -1,0 +1,37 @@
+//! Recognizes the servers that a reload keeps under another name, such as a hostname in place of an IP address.
+//!
+//! Otherwise, their clients would be disconnected or no longer covered by health checks, and a replica that was known to
+//! be empty would count as healthy.
+
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+
+use super::connection::connect::Dialer;
+use super::server::Target;
+use super::targets::Targets;
+
+/// Passes what is known about the `previous` servers on to the new ones of `next` at the same addresses. Returns the
+/// servers that are really gone.
+pub async fn hand_over(previous: &Targets, next: &Targets, dialer: &Dialer) -> Vec<Arc<Target>> {
+    let mut gone: Vec<_> = previous.with_unlisted().filter(|old| next.has_removed(old)).cloned().collect();
+    if gone.is_empty() {
+        return gone;
+    }
+    let added: Vec<_> = next.with_unlisted().filter(|new| previous.has_removed(new)).collect();
+    let limit = next.policy.connect_timeout_seconds.duration();
+    // The health check reports a name that does not resolve.
+    join_all(added.iter().map(|new| dialer.addresses(new, limit))).await;
+    gone.retain(|old| {
+        let addresses = old.state.addresses.all();
+        let heirs: Vec<_> =
+            addresses.iter().filter_map(|address| added.iter().find(|new| new.adopt(old, address))).collect();
+        let by_addresses = heirs.first().filter(|_| heirs.len() == addresses.len()).map(|heir| **heir);
+        let heir = by_addresses.or_else(|| next.with_unlisted().find(|kept| kept.endpoint == old.endpoint));
+        if let Some(heir) = heir {
+            heir.state.probation.inherit(&old.state.probation);
+        }
+        heir.is_none()
+    });
+    gone
+}
