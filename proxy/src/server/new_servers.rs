@@ -53,6 +53,7 @@ pub(super) async fn ask(loaded: &Loaded, present: &Targets, trial: &Trial, share
     let question = Question {
         loaded,
         present,
+        trial,
         // A server that has never authenticated a user may itself be the mistake that this change corrects.
         working: present.with_unlisted().filter(|it| it.state.probation.has_authenticated()).collect(),
         asked: Mutex::default(),
@@ -101,6 +102,7 @@ enum Obstacle {
 struct Question<'a> {
     loaded: &'a Loaded,
     present: &'a Targets,
+    trial: &'a Trial,
     /// The present servers that the new ones are compared with.
     working: Vec<&'a Arc<Target>>,
     asked: Mutex<Vec<Arc<Target>>>,
@@ -127,7 +129,10 @@ impl Question<'_> {
 
     async fn ask_server(&self, target: &Arc<Target>, priority: u32) -> Result<(), Vec<Obstacle>> {
         let obstacle = match self.ask_anonymously(target).await {
-            Ok(None) => return Ok(()),
+            Ok(None) => {
+                self.trial.note_entries_at(target);
+                return Ok(());
+            }
             Ok(Some(view)) => Obstacle::ShowsNoEntries { priority, target: target.clone(), view },
             Err(fault) => Obstacle::Fault(format!("{}: {fault}", target.name)),
         };

@@ -9,19 +9,27 @@ use futures_util::future::join_all;
 
 use super::connection::connect::Dialer;
 use super::server::Target;
+use super::server::route::Standing;
 use super::targets::Targets;
 
 /// Passes what is known about the `previous` servers on to the new ones of `next` at the same addresses. Returns the
 /// servers that are really gone.
 pub async fn hand_over(previous: &Targets, next: &Targets, dialer: &Dialer) -> Vec<Arc<Target>> {
     let mut gone: Vec<_> = previous.with_unlisted().filter(|old| next.has_removed(old)).cloned().collect();
-    if gone.is_empty() {
+    // A server that an earlier reload has removed may return while it still has clients.
+    let mut orphans = dialer.routes.open();
+    orphans.retain(|route| !matches!(route.standing(), Standing::Current | Standing::Unlisted { .. }));
+    orphans.retain(|route| previous.has_removed(&route.target));
+    if gone.is_empty() && orphans.is_empty() {
         return gone;
     }
     let added: Vec<_> = next.with_unlisted().filter(|new| previous.has_removed(new)).collect();
     let limit = next.policy.connect_timeout_seconds.duration();
     // The health check reports a name that does not resolve.
     join_all(added.iter().map(|new| dialer.addresses(new, limit))).await;
+    for route in orphans {
+        _ = added.iter().any(|new| new.adopt(&route.target, &route.address));
+    }
     gone.retain(|old| {
         let addresses = old.state.addresses.all();
         let heirs: Vec<_> =

@@ -66,8 +66,7 @@ fn slapd_scales_from_two_to_four_to_one_and_no_login_fails() {
             (endpoints(&[("state", "up")]) == 2 && !proxies.addresses().is_empty()).then_some(())
         });
         let clients = || Clients::at(proxies.addresses(), USER, "right").count(3);
-        // The proxy disconnects the logged-in clients of a removed server.
-        let load = [clients().connecting_anew().start(), clients().retrying().start()];
+        let load = [clients().connecting_anew().start(), clients().start()];
         let scale = |replicas: &str| {
             let answer = namespace.kubectl(&["scale", "statefulset", "slapd", "--replicas", replicas]);
             assert!(answer.output.contains("scaled"), "{}", answer.output);

@@ -51,6 +51,7 @@ mod round_trips;
 mod search_cache;
 mod search_cache_memory;
 mod second_factor;
+mod server_list;
 mod session_identity;
 mod shadow;
 mod sharing;

@@ -22,17 +22,17 @@ use bindproxy_tests::{crowd, ports, reading};
 
 use crate::reload_command::{command, expect_to_wait};
 
-const OFTEN: &str = "healthCheck: {intervalSeconds: 1, successThreshold: 1}";
+pub(crate) const OFTEN: &str = "healthCheck: {intervalSeconds: 1, successThreshold: 1}";
 /// Long enough for a health check and two sweeps.
 const NOTICED: Duration = Duration::from_secs(4);
 
-fn with_alice(settings: &Settings) -> Slapd {
+pub(crate) fn with_alice(settings: &Settings) -> Slapd {
     let slapd = Slapd::start(settings);
     slapd.add_user("alice", "right");
     slapd
 }
 
-fn alice() -> String {
+pub(crate) fn alice() -> String {
     Slapd::dn("alice")
 }
 
@@ -40,22 +40,22 @@ fn in_front_of(server: &Endpoint) -> Configuration {
     Configuration::in_front_of(server).section("upstreamPolicy", OFTEN)
 }
 
-fn logged_in(proxy: &Proxy) -> Connection {
+pub(crate) fn logged_in(proxy: &Proxy) -> Connection {
     crowd::log_in(&proxy.endpoint(), &alice(), "right")
 }
 
-fn apply(proxy: &Proxy, configuration: &Configuration) {
+pub(crate) fn apply(proxy: &Proxy, configuration: &Configuration) {
     proxy.write(configuration);
     let (status, output) = command(proxy, &["reload"]);
     assert_eq!(status, 0, "{output}");
 }
 
-fn expect_to_stay(client: &mut Connection) {
+pub(crate) fn expect_to_stay(client: &mut Connection) {
     std::thread::sleep(NOTICED);
     assert_eq!(client.who_am_i(), format!("dn:{}", alice()));
 }
 
-fn expect_to_leave(mut client: Connection) {
+pub(crate) fn expect_to_leave(mut client: Connection) {
     client.set_patience(PATIENCE);
     assert!(client.frames_to_end().is_empty());
 }

@@ -1,8 +1,10 @@
-//! A health check that a pause interrupts does not make an empty standby look healthy.
+//! A health check that a pause or a stalled database interrupts does not make an empty standby look healthy.
 
 use std::thread::{self, sleep};
 use std::time::Duration;
 
+use bindproxy::codec::code::{SUCCESS, UNAVAILABLE};
+use bindproxy::codec::op;
 use bindproxy_tests::front::Front;
 use bindproxy_tests::hold::Hold;
 use bindproxy_tests::proxy::Configuration;
@@ -25,6 +27,32 @@ fn a_login_waits_for_a_primary_that_pauses_during_its_check() {
 #[test]
 fn a_login_waits_for_a_primary_that_pauses_before_the_service_account_is_checked() {
     pause_during_check(with_reader, "it rejects the account directory.bindDN, which another server accepts");
+}
+
+#[test]
+fn a_stalled_server_outranks_an_empty_one_of_any_priority() {
+    let complete = Server::slapd();
+    let mut empty = Server::slapd();
+    empty.empty();
+    for priority in [2, 0] {
+        let stall = Hold::released(|request| match request.op() {
+            op::SEARCH_REQUEST => !request.parts()[0].is_empty(),
+            other => other == op::BIND_REQUEST,
+        });
+        let front = Front::before(complete.endpoint(), stall.clone());
+        let proxy = Configuration::default()
+            .upstream("complete", &front.endpoint(), "priority: 1")
+            .upstream("empty", &empty.endpoint(), &format!("priority: {priority}"))
+            .section("upstreamPolicy", "requestTimeoutSeconds: 3, healthCheck: {intervalSeconds: 1}")
+            .start();
+        proxy.wait_for_gauge("bindproxy_upstream_sick", &[("upstream", "empty")], 1.0);
+
+        stall.begin();
+        proxy.wait_for_gauge("bindproxy_upstream_sick", &[("upstream", "complete")], 1.0);
+        assert_eq!(login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT), UNAVAILABLE);
+        stall.release();
+        assert_eq!(login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT), SUCCESS);
+    }
 }
 
 /// `diagnosis` is what the log says about the standby.

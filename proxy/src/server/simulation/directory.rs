@@ -138,7 +138,7 @@ impl Connection {
         if name.is_empty() {
             return code::SUCCESS;
         }
-        if site.servers[self.number].data != Data::Complete {
+        if matches!(site.servers[self.number].data, Data::Partial | Data::Empty) {
             return code::INVALID_CREDENTIALS;
         }
         controls.push(message::password_policy_response(None));
@@ -156,15 +156,16 @@ impl Connection {
         if self.is_logged_in { code::SUCCESS } else { code::INVALID_CREDENTIALS }
     }
 
-    /// Shows no account, so that the negative cache works by its TTL alone.
+    /// Shows no account state, so that the negative cache works by its TTL alone.
     fn search(&self, site: &Site, base: &str, pipe: &Pipe, request: &[u8], peek: &Peek) -> u32 {
         let server = site.servers[self.number];
         let is_subtree = parts(request, peek).nth(1) != Some(&[0]);
         match server.data {
+            Data::Unreplicated if base.starts_with("uid=") => send_entry(pipe, peek, base, &[]),
             _ if base != BASE || (server.is_closed && !self.is_logged_in) => code::NO_SUCH_OBJECT,
             Data::Empty => code::NO_SUCH_OBJECT,
             _ if is_subtree => code::SUCCESS,
-            Data::Partial => send_entry(pipe, peek, BASE, &[]),
+            Data::Partial | Data::Unreplicated => send_entry(pipe, peek, BASE, &[]),
             Data::Complete => send_entry(pipe, peek, BASE, &[("contextCSN", b"1")]),
         }
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::client::Response;
 use super::directory::Logged;
 use super::run::Run;
-use super::site::{Condition, Data, Event, Site};
+use super::site::{Condition, Data, Event, Naming, Site};
 use crate::codec::code;
 
 /// The documented time in which the proxy follows any change.
@@ -15,7 +15,8 @@ const DETECTION_SECONDS: u64 = 18;
 const UNLISTED_SECONDS: u64 = 300;
 /// A pause lasts until 25 s after the start of the last answered check, so at least this long.
 const PAUSE_SECONDS: u64 = 17;
-const TEST_LOGIN_INTERVAL_SECONDS: u64 = 55;
+/// The members apply a change within this time of each other.
+const RELOAD_SECONDS: u64 = 3;
 
 #[derive(Debug)]
 pub enum Violation {
@@ -49,18 +50,13 @@ struct History {
     unlisted: u64,
     within_five_minutes: u64,
     visibly_empty: u64,
+    /// Counts only the time in which it is up.
+    without_base: u64,
     failing: u64,
     without_long_fault: u64,
     without_long_silence: u64,
     /// Logins may have proven that it hides its entries. To anonymous checks, it looks the same after it has lost them.
     has_hidden_entries: bool,
-}
-
-/// The failures of one password of the service account.
-#[derive(Default)]
-struct Rejections {
-    servers: BTreeSet<usize>,
-    failures: usize,
 }
 
 pub struct Oracle {
@@ -73,8 +69,12 @@ pub struct Oracle {
     active_password: u32,
     /// Each empty server, with a complete one that the proxy has had time to compare it with.
     known_empty: BTreeSet<(usize, usize)>,
-    test_logins: Vec<(usize, u64, String)>,
-    rejections: BTreeMap<u32, Rejections>,
+    test_logins: Vec<String>,
+    /// When and where each password of the service account has failed.
+    rejections: BTreeMap<u32, Vec<(u64, usize)>>,
+    /// When a reload has removed a server, and which servers it has kept.
+    removals: Vec<(u64, BTreeSet<usize>)>,
+    last_in_use: BTreeSet<usize>,
     old_password_allowance: usize,
     /// The password in the directory at the start.
     first_password: u32,
@@ -98,6 +98,8 @@ impl Oracle {
             known_empty: BTreeSet::new(),
             test_logins: Vec::new(),
             rejections: BTreeMap::new(),
+            removals: Vec::new(),
+            last_in_use: BTreeSet::new(),
             old_password_allowance: 1,
             first_password: site.directory_password,
             has_edit: false,
@@ -109,7 +111,7 @@ impl Oracle {
     pub fn note_event(&mut self, event: Event, run: &Run) {
         self.site = run.site();
         self.last_event = self.now;
-        if matches!(event, Event::Add(_) | Event::Remove(_) | Event::Rename) {
+        if matches!(event, Event::Add(_) | Event::Remove(_) | Event::Rename | Event::SavePassword) {
             self.waiting = 0;
             self.has_edit = true;
         }
@@ -158,6 +160,7 @@ impl Oracle {
             it.has_hidden_entries |= server.is_closed && server.data == Data::Complete;
             let is_visible = can_log_in || !it.has_hidden_entries;
             count(&mut it.visibly_empty, is_up && server.data != Data::Complete && is_visible, step);
+            count(&mut it.without_base, server.data == Data::Empty, if is_up { step } else { 0 });
             // A recovery that is shorter than the interval of the checks may go unnoticed.
             let is_failing = !is_up || (it.failing > 0 && it.healthy < 10);
             count(&mut it.failing, is_failing, step);
@@ -165,6 +168,12 @@ impl Oracle {
             let is_long_silent = server.condition == Condition::Silent && it.failing >= PAUSE_SECONDS;
             count(&mut it.without_long_silence, !is_long_silent, step);
         }
+        self.compare_servers();
+        self.note_removals(run);
+    }
+
+    fn compare_servers(&mut self) {
+        let can_log_in = self.can_log_in();
         for (empty, own) in self.histories.iter().enumerate() {
             for (complete, other) in self.histories.iter().enumerate() {
                 let witness = self.site.servers[complete];
@@ -178,7 +187,19 @@ impl Oracle {
                 }
             }
         }
-        self.rejections.retain(|_, it| it.servers.iter().any(|server| self.site.servers[*server].is_configured));
+    }
+
+    fn note_removals(&mut self, run: &Run) {
+        let in_use: BTreeSet<usize> = (0..self.histories.len())
+            .filter(|it| {
+                run.members.iter().all(|member| member.address(*it).is_some())
+                    || self.site.servers[*it].naming != Naming::Own
+            })
+            .collect();
+        if !self.last_in_use.is_subset(&in_use) {
+            self.removals.push((self.now, in_use.clone()));
+        }
+        self.last_in_use = in_use;
     }
 
     pub fn check_log(&mut self, server: usize, line: Logged) -> Result<(), Violation> {
@@ -189,21 +210,35 @@ impl Oracle {
                     self.old_password_allowance.checked_sub(1).ok_or(Violation::OldPasswordFailedAgain)?;
             }
             Logged::ServiceAccountFailed { password } => {
-                let rejections = self.rejections.entry(password).or_default();
-                rejections.servers.insert(server);
-                rejections.failures += 1;
-                // The preferred server has one attempt, and all others share another.
-                // If a reload overtakes a change of the password, each member may find that out by itself, and so may the
-                // check of the new servers.
-                let is_overtaken = self.has_edit && password >= self.first_password;
-                if rejections.failures
-                    > if is_overtaken { 2 * self.site.members + usize::from(self.has_trial) } else { 2 }
-                {
+                self.rejections.entry(password).or_default().push((self.now, server));
+                if self.rejections[&password].len() > self.allowed_failures(password) {
                     return Err(Violation::ServiceAccountFailedAgain);
                 }
             }
         }
         Ok(())
+    }
+
+    /// The preferred server has one attempt, and all others share another. A move gives the password new attempts, unless
+    /// it keeps a server that has rejected the password.
+    fn allowed_failures(&self, password: u32) -> usize {
+        // If a reload overtakes a change of the password, each member may find that out by itself, and so may the check of
+        // the new servers.
+        let is_overtaken = self.has_edit && password >= self.first_password;
+        let attempts = if is_overtaken { 2 * self.site.members + usize::from(self.has_trial) } else { 2 };
+        let rejections = &self.rejections[&password];
+        let mut allowed = attempts;
+        let mut last_move = 0;
+        for (moved, kept) in self.removals.iter().filter(|(moved, _)| rejections[0].0 <= moved + RELOAD_SECONDS) {
+            if !rejections
+                .iter()
+                .any(|(at, server)| *at >= last_move && at + RELOAD_SECONDS < *moved && kept.contains(server))
+            {
+                allowed += attempts;
+                last_move = *moved;
+            }
+        }
+        allowed
     }
 
     fn check_bind(&mut self, server: usize, name: String) -> Result<(), Violation> {
@@ -213,22 +248,21 @@ impl Oracle {
         if slow.is_empty() {
             return Ok(());
         }
-        // Unless the service account confirms it, a server that looks empty may only hide its entries. During a long fault,
-        // each member may test that with one login per minute, whose rejection the client must not see.
-        let is_confirmed =
-            self.can_log_in() && self.site.directory_password == 0 && self.site.servers[server].data == Data::Empty;
+        // A server is known to be empty only if the service account confirms it. Otherwise, it may just hide its entries,
+        // and logins may test that during a long fault, provided that the client never sees a rejection.
+        let is_confirmed = self.can_log_in()
+            && self.site.directory_password == 0
+            && self.histories[server].without_base >= DETECTION_SECONDS;
         let is_long_fault = slow.iter().all(|it| it.without_long_fault <= PAUSE_SECONDS);
-        let recent =
-            self.test_logins.iter().filter(|it| it.0 == server && self.now - it.1 < TEST_LOGIN_INTERVAL_SECONDS);
-        if is_confirmed || !is_long_fault || recent.count() >= self.site.members {
+        if is_confirmed || !is_long_fault {
             return Err(Violation::BindAtEmptyServer);
         }
-        self.test_logins.push((server, self.now, name));
+        self.test_logins.push(name);
         Ok(())
     }
 
     pub fn check_login(&self, login: &Login) -> Result<(), Violation> {
-        let was_test = self.test_logins.iter().any(|(_, _, name)| *name == login.name);
+        let was_test = self.test_logins.contains(&login.name);
         let is_settled = login.began > self.last_event + FAILOVER_SECONDS;
         let mut servers = self.site.servers.iter().zip(&self.histories);
         let is_undetectable =
@@ -252,8 +286,9 @@ impl Oracle {
         let must_stay = it.healthy.min(it.configured).min(it.within_five_minutes) >= FAILOVER_SECONDS.min(self.now);
         let is_settled = self.now > self.last_event + FAILOVER_SECONDS;
         let has_failed = is_settled && self.site.servers[server].condition != Condition::Up && it.configured > 0;
-        let must_leave =
-            has_failed || it.removed > FAILOVER_SECONDS || it.unlisted > UNLISTED_SECONDS + FAILOVER_SECONDS;
+        let must_leave = has_failed
+            || it.removed > FAILOVER_SECONDS
+            || (!self.site.servers[server].is_listed && it.unlisted > UNLISTED_SECONDS + FAILOVER_SECONDS);
         match is_connected {
             false if must_stay => Err(Violation::ClientLostHealthyServer),
             true if must_leave && self.has_healthy_server() => Err(Violation::ClientStayedTooLong),

@@ -122,8 +122,13 @@ fn story_of(seed: u64) -> Story {
     for _ in 0..rng.random_range(4..=12) {
         let event = *present.possible_events().choose_weighted(rng, weight).unwrap();
         present = present.after(event);
-        let outlasts_limit = matches!(event, Event::Omit(_)) && rng.random_bool(0.05);
-        steps.push((event, if outlasts_limit { 340 } else { *[0, 1, 4, 9, 21, 22, 43].choose(rng).unwrap() }));
+        let seconds = match event {
+            Event::Omit(_) if rng.random_bool(0.05) => 340,
+            // No check can notice entries that come and go between two checks.
+            Event::Holds(_, Data::Complete) => *[9, 21, 43].choose(rng).unwrap(),
+            _ => *[0, 1, 4, 9, 21, 22, 43].choose(rng).unwrap(),
+        };
+        steps.push((event, seconds));
     }
     steps.last_mut().unwrap().1 += SETTLING_SECONDS;
     Story { site, is_quiet: rng.random_bool(0.1), offset_milliseconds: rng.random_range(0..5_000), steps }
@@ -136,7 +141,7 @@ fn weight(event: &Event) -> u32 {
         Event::Add(_) | Event::List(_) | Event::ChangePassword => 5,
         Event::Holds(_, Data::Complete) | Event::Remove(_) | Event::Omit(_) | Event::SavePassword => 3,
         Event::Holds(_, Data::Empty) | Event::CloseToAnonymous(_) | Event::Rename => 2,
-        Event::Becomes(..) | Event::Holds(_, Data::Partial) | Event::OpenToAnonymous(_) => 1,
+        Event::Becomes(..) | Event::Holds(_, Data::Partial | Data::Unreplicated) | Event::OpenToAnonymous(_) => 1,
     }
 }
 

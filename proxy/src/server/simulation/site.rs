@@ -32,6 +32,8 @@ pub enum Condition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Data {
     Complete,
+    /// A complete copy without a `contextCSN`.
+    Unreplicated,
     /// It has its base entry, but no user and no `contextCSN`.
     Partial,
     Empty,
@@ -71,6 +73,7 @@ pub struct Server {
 pub struct Site {
     pub servers: Vec<Server>,
     pub has_priorities: bool,
+    pub has_health_checks: bool,
     pub has_service_account: bool,
     pub shares_connections: bool,
     pub is_renamed: bool,
@@ -104,6 +107,7 @@ impl Site {
         Self {
             servers: servers.collect(),
             has_priorities: true,
+            has_health_checks: true,
             has_service_account: false,
             shares_connections: false,
             is_renamed: false,
@@ -185,11 +189,13 @@ impl Site {
     pub fn configuration(&self) -> String {
         let strategy = if self.has_priorities { "Priority" } else { "Affinity" };
         let sharing = if self.shares_connections { "SameCredentials" } else { "WhenNeeded" };
+        let checks = self.has_health_checks;
         let ttl = self.cache_ttl_seconds;
         let mut text = format!(
             "listeners: [{{name: ldap, address: '127.0.0.1:0'}}]\n\
              cache: {{firstTTLSeconds: {ttl}, ttlSeconds: {ttl}, maxTTLSeconds: {ttl}, maxEntries: 10000}}\n\
-             upstreamPolicy: {{strategy: {strategy}, sharing: {{mode: {sharing}, connections: 1, afterMilliseconds: 0}}}}\n\
+             upstreamPolicy: {{strategy: {strategy}, healthCheck: {{enabled: {checks}}}, \
+             sharing: {{mode: {sharing}, connections: 1, afterMilliseconds: 0}}}}\n\
              upstreams:\n"
         );
         for (number, server) in self.servers.iter().enumerate().filter(|(_, it)| it.is_configured) {

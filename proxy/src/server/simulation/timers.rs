@@ -2,7 +2,7 @@
 
 use super::client::Client;
 use super::client::Response::{self, Success};
-use super::directory::{CORRECT, Logged};
+use super::directory::{CORRECT, Logged, OLD};
 use super::run::{Run, pass, simulate};
 use super::site::Condition::{Busy, Refusing, Silent, Stalled, Up};
 use super::site::Event::{Add, Becomes, ChangePassword, CloseToAnonymous, Holds, List, Omit, Remove, SavePassword};
@@ -111,20 +111,39 @@ fn a_search_that_begins_after_the_removal_does_not_keep_its_client() {
 }
 
 #[test]
-fn a_standby_that_only_hides_its_entries_takes_over_from_a_primary_that_does_not_recover() {
+fn a_standby_that_only_looks_empty_takes_over_from_a_primary_that_does_not_recover() {
     for fault in [Stalled, Busy, Silent, Refusing] {
-        simulate(Site::of(&[Own; 2]).after(CloseToAnonymous(1)), async |run| {
-            pass(20).await;
-            let client = log_in(run, 0, 0).await;
-            run.apply(Becomes(0, fault));
-            pass(30).await;
-            for _ in 0..3 {
+        for appearance in [CloseToAnonymous(1), Holds(1, Data::Unreplicated)] {
+            simulate(Site::of(&[Own; 2]).after(appearance), async |run| {
+                pass(20).await;
+                let client = log_in(run, 0, 0).await;
+                run.apply(Becomes(0, fault));
+                for _ in 0..3 {
+                    let mut phone = run.members[0].connect();
+                    tokio::join!(phone.bind("uid=phone", OLD), pass(14));
+                }
+                run.members[0].connect().bind("uid=phone", OLD).await;
+                let failures = run.directory.log.take().into_iter().filter(|it| it.1 == Logged::OldPasswordFailed);
+                assert_eq!(failures.count(), 1, "{fault:?} {appearance:?}");
                 log_in(run, 0, 1).await;
-            }
-            pass(2).await;
-            assert!(!client.is_connected(), "{fault:?}");
-        });
+                pass(2).await;
+                assert!(!client.is_connected(), "{fault:?} {appearance:?}");
+            });
+        }
     }
+}
+
+#[test]
+fn clients_leave_a_frozen_unlisted_server_even_without_health_checks() {
+    simulate(Site { has_health_checks: false, ..Site::of(&[Discovered; 2]) }, async |run| {
+        let client = log_in(run, 0, 0).await;
+        run.apply(Omit(0));
+        pass(40).await;
+        assert!(client.is_connected());
+        run.apply(Becomes(0, Silent));
+        pass(30).await;
+        assert!(!client.is_connected());
+    });
 }
 
 fn service_account_failures(run: &Run) -> usize {

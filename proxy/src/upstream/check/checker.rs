@@ -34,8 +34,8 @@ const INTERVAL_WITHOUT_CHECKS: Duration = Duration::from_secs(30);
 /// The interval at a primary that is down while its standby refuses writes. At the usual pace, those would go on failing
 /// for 10 s after its return.
 const URGENT_INTERVAL: Duration = Duration::from_secs(1);
-/// Readiness waits for the first successful check, and the network of a new pod may need a moment. So for up to this long
-/// after the start, failed checks are repeated at [`URGENT_INTERVAL`] until one server works.
+/// Readiness waits for the first successful check, and the network of a new pod may need a moment. So if no server works
+/// at first, failed checks are repeated at [`URGENT_INTERVAL`] for this long.
 const MAX_STARTUP: Duration = Duration::from_secs(30);
 /// The most addresses of one server that are checked, apart from those with connections. The name of a domain may have
 /// dozens.
@@ -56,7 +56,8 @@ pub struct Round {
 pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
     let kept = Arc::<Mutex<Vec<UpstreamConnection>>>::default();
     let mut known_problem = None;
-    let mut startup_ends = dialer.clock.now().after(MAX_STARTUP);
+    let mut startup_ends = None;
+    let mut unlisted_due = dialer.clock.now();
     loop {
         let targets = current();
         let problem = targets.different_directories();
@@ -88,8 +89,13 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
         while dialer.clock.now().until(next_round) > URGENT_INTERVAL {
             tokio::time::sleep(URGENT_INTERVAL).await;
             let now = dialer.clock.now();
-            if !round.policy.enabled || targets.iter().any(|it| it.state.is_up() && it.state.health().has_served()) {
-                startup_ends = now;
+            let startup_ends = *startup_ends.get_or_insert_with(|| {
+                let has_failed = round.policy.enabled && !targets.iter().any(|it| it.state.health().has_served());
+                if has_failed { now.after(MAX_STARTUP) } else { now }
+            });
+            if !round.policy.enabled && now >= unlisted_due {
+                unlisted_due = now.after(round.policy.interval_seconds.duration());
+                round.check_unlisted();
             }
             for target in targets.iter() {
                 let health = target.state.health();
@@ -115,6 +121,14 @@ pub async fn check_all_now(dialer: &Arc<Dialer>, targets: &Arc<Targets>) {
 }
 
 impl Round {
+    /// An unlisted server gets no new connections, so even with health checks disabled, only a check can show its clients
+    /// that it has frozen.
+    fn check_unlisted(&self) {
+        for target in self.targets.unlisted().filter(|target| self.targets.is_checked(target)) {
+            tokio::spawn(self.clone().check(target.clone()));
+        }
+    }
+
     /// Checks one server, which works if one of its addresses does.
     pub async fn check(self, target: Arc<Target>) {
         let record = |checked: Result<(), CheckError>| {
@@ -165,8 +179,12 @@ impl Round {
             (&self.targets.check_mark, if is_alike { FirstUse::Check } else { FirstUse::Anonymous });
         let read = check::read_root_at(&self.dialer, target, address.clone(), mark, first_use, limit).await;
         if !self.policy.enabled {
+            let is_unlisted = !self.targets.is_current(target);
+            if is_unlisted && let Err(error) = &read {
+                error.note(target, &address, &self.policy, clock.now());
+            }
             check::send_unbind(&mut read?.0).await;
-            if address.health().is_down() {
+            if is_unlisted || address.health().is_down() {
                 target.observe(&address, Observation::Answered);
             }
             return Ok(());
@@ -225,19 +243,14 @@ impl Round {
     /// a replica that denies it becomes sick. `checked` may be a server from DNS that is not in use yet.
     fn compare(&self, checked: &Arc<Target>) {
         let regular = &self.targets.policy.health_check;
-        let servers = || self.targets.with_unlisted().filter(|target| !Arc::ptr_eq(target, checked)).chain([checked]);
+        let servers = || self.targets.checked().filter(|target| !Arc::ptr_eq(target, checked)).chain([checked]);
         let now = self.dialer.clock.now();
-        let mut views = Vec::new();
-        for target in servers() {
-            let is_recent = Arc::ptr_eq(target, checked) || self.targets.is_checked(target);
-            for address in target.state.addresses.listed() {
-                let Some(mut shown) = address.health().views_for_comparison(address.last_heard(), now) else {
-                    continue;
-                };
-                shown.latest.take_if(|_| !is_recent);
-                views.push((address, shown));
-            }
-        }
+        let with_view = |address: Arc<Address>| {
+            let views = address.health().views_for_comparison(address.last_heard(), now);
+            Some((address, views?))
+        };
+        let views: Vec<_> =
+            servers().flat_map(|target| target.state.addresses.listed()).filter_map(with_view).collect();
         for target in servers() {
             let policy = if Arc::ptr_eq(target, checked) { &self.policy } else { regular };
             for address in target.state.addresses.all() {

@@ -56,8 +56,8 @@ pub struct AddressHealth {
     has_worked: bool,
     pub(super) outage: Option<Outage>,
     pub(super) last_checks: Option<LastChecks>,
-    /// When the last check without a symptom began.
-    last_good_check: ProcessTick,
+    /// When the last check began that showed no symptom, or after which a client logged in.
+    last_worked: ProcessTick,
     /// The sickness that the health checks show, as opposed to one that clients' logins show.
     pub(super) check_diagnosis: Option<Diagnosis>,
     /// A fault that two checks have met when reading a base entry. It affects connected clients, even if the diagnosis
@@ -210,9 +210,9 @@ impl AddressHealth {
         self.has_worked && !self.lacks_entries() && !self.is_refusing() && !self.is_long_silent(last_heard, now)
     }
 
-    /// Returns true if the checks have shown a fault for longer than a pause lasts.
+    /// Returns true if the checks have shown a fault, and no client has logged in, for longer than a pause lasts.
     pub fn is_long_degraded(&self, now: ProcessTick) -> bool {
-        self.check_diagnosis.is_some() && now.since(self.last_good_check) >= MAX_SERVER_PAUSE
+        self.check_diagnosis.is_some() && now.since(self.last_worked) >= MAX_SERVER_PAUSE
     }
 
     /// Returns true if the trial binds of two checks have ended in an error, and no other server has done better. The
@@ -224,7 +224,7 @@ impl AddressHealth {
 
     /// Returns true if [`Observation::BindAnswered`] would change something. Otherwise a login need not take the lock.
     pub fn awaits_binds(&self) -> bool {
-        self.failed_logins.has_timeouts() || self.awaits_proof()
+        self.failed_logins.has_timeouts() || self.check_diagnosis.is_some() || self.awaits_proof()
     }
 
     /// Returns true if successful logins should be counted as [`Proof`] that the server has its entries.
@@ -307,7 +307,7 @@ impl AddressHealth {
         });
         self.read_fault = earlier_fault.and(fault);
         if !symptoms.iter().any(matters) {
-            self.last_good_check = *at;
+            self.last_worked = *at;
         }
         let found = symptoms.into_iter().find(matters).filter(|_| is_confirmed).map(|symptom| symptom.diagnosis);
         if found.as_ref().is_some_and(|it| it.sickness.lacks_entries()) && found != self.check_diagnosis {
@@ -319,6 +319,9 @@ impl AddressHealth {
 
     fn bind_answered(&mut self, login: Option<&[u8]>) {
         self.failed_logins.answered();
+        if let Some(checked) = self.last_checked().filter(|_| login.is_some()) {
+            self.last_worked = checked;
+        }
         if let Some((name, view)) = login.zip(self.answered_view()).filter(|_| self.awaits_proof()) {
             self.proof = self.proof.after_login(name, view);
         }
@@ -339,9 +342,10 @@ impl AddressHealth {
         self.sickness_by_checks() == Some(Sickness::Empty) && self.outage.is_none()
     }
 
-    /// Returns true if more than the access rules or the service account would have to differ from the other servers.
-    pub fn is_certainly_empty(&self) -> bool {
-        self.answered_view().is_some_and(View::is_certainly_empty)
+    /// Returns true if it responds, and the entries that it lacks may only be hidden or unreplicated.
+    pub fn may_have_users(&self) -> bool {
+        let may_work = self.outage.is_none() && self.read_fault.is_none();
+        may_work && self.answered_view().is_some_and(|view| !view.is_certainly_empty())
     }
 
     /// Returns the entries of which a client that has logged in as `name` must be able to read one, to show that the
@@ -349,11 +353,14 @@ impl AddressHealth {
     ///
     /// Usually these are the base entries that the server denies. If it refuses the reader account, it is the client's
     /// own entry instead: a new 389 DS shows its base entry to its administrator, although it has no accounts yet.
+    /// The same applies to a server that lacks only its `contextCSN`.
     pub fn entries_to_prove(&self, name: &[u8]) -> Vec<String> {
         // Not `self.view()`, which is `None` after a failed check: the login may have waited through a pause of the
         // server.
-        match self.answered_view().filter(|_| self.sickness_by_checks() == Some(Sickness::Empty)) {
-            Some(view) if view.reader == ReaderView::Missing => vec![String::from_utf8_lossy(name).into_owned()],
+        match self.answered_view().filter(|_| self.lacks_entries()) {
+            Some(view) if view.reader == ReaderView::Missing || !view.denies_something() => {
+                vec![String::from_utf8_lossy(name).into_owned()]
+            }
             Some(view) => view.missing_bases().cloned().collect(),
             None => Vec::new(),
         }
@@ -361,7 +368,8 @@ impl AddressHealth {
 
     fn showed_entry(&mut self) {
         self.proof = Proof::HasEntries;
-        self.check_diagnosis.take_if(|diagnosis| diagnosis.sickness == Sickness::Empty);
+        // A copy without a `contextCSN` is skipped again as soon as another server shows one.
+        self.check_diagnosis.take_if(|diagnosis| matches!(diagnosis.sickness, Sickness::Empty | Sickness::Incomplete));
     }
 
     /// Ends the sicknesses whose time is over. Returns the failed binds that must be withdrawn from the negative cache,

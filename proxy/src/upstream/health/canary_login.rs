@@ -4,12 +4,14 @@
 //! login can tell them apart, but a server that is skipped gets none, and a healthy primary would stay out of use for
 //! ever. Sending it somebody's login now and then would refuse a right password whenever it really is empty. So the
 //! canary login is risked only for a client that cannot work anyway, because the standby has refused its write, or
-//! because all other servers have been degraded for longer than a pause lasts.
+//! because logins have failed at all other servers for longer than a pause lasts.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
+use super::failed_logins::LoginHash;
 use crate::upstream::select::affinity::NameHash;
 
 /// The pause after a canary login has failed, which doubles with each one. At a server that is really empty, each one
@@ -17,6 +19,7 @@ use crate::upstream::select::affinity::NameHash;
 const FIRST_BACKOFF: Duration = Duration::from_secs(60);
 const MAX_BACKOFF: Duration = Duration::from_secs(3_600);
 const MAX_WRITERS: usize = 16;
+const MAX_REJECTED: usize = 1_024;
 
 #[derive(Clone, Debug, Default)]
 pub struct CanaryLogins {
@@ -24,6 +27,8 @@ pub struct CanaryLogins {
     writers: Vec<NameHash>,
     /// When the last canary login failed, and how long the next one has to wait.
     last_failure: Option<(ProcessTick, Duration)>,
+    /// The negative cache does not learn from a canary login, so an old password could otherwise lock its account.
+    rejected: VecDeque<LoginHash>,
 }
 
 impl CanaryLogins {
@@ -43,14 +48,13 @@ impl CanaryLogins {
         self.writers.extract_if(.., |chosen| *chosen == writer).count() > 0
     }
 
-    /// Returns true if any login may be a canary now. It counts as failed until it succeeds, so that only one is sent:
-    /// the negative cache does not learn from it, and concurrent ones could lock an account.
-    pub fn begin_unchosen(&mut self, now: ProcessTick) -> bool {
-        let is_due = self.is_due(now);
-        if is_due {
-            self.fail(now);
-        }
-        is_due
+    pub fn has_rejected(&self, login: LoginHash) -> bool {
+        self.rejected.contains(&login)
+    }
+
+    pub fn note_rejection(&mut self, login: LoginHash) {
+        self.rejected.truncate(MAX_REJECTED - 1);
+        self.rejected.push_front(login);
     }
 
     /// Notes that the server has answered a canary login, and still looks empty. Those that fail together count as one.

@@ -6,7 +6,7 @@
 use bindproxy_core::time::ProcessTick;
 
 use super::comparison::Symptom;
-use super::view::View;
+use super::view::{ReaderView, View};
 
 #[derive(Debug)]
 pub(super) struct LastChecks {
@@ -23,6 +23,8 @@ pub(super) struct Check {
     pub(super) seen: View,
     /// The last answered view after this check.
     pub(super) answered: View,
+    /// True if the anonymous answers have changed since the service account last got one, as they do after a rebuild.
+    is_reader_outdated: bool,
 }
 
 /// What an address shows to those that are compared with it.
@@ -36,13 +38,15 @@ pub struct ComparedViews {
 impl LastChecks {
     pub(super) fn after(before: Option<Self>, seen: View, at: ProcessTick) -> Self {
         let Some(before) = before else {
-            let latest = Check { answered: seen.clone(), seen };
+            let latest = Check { answered: seen.clone(), seen, is_reader_outdated: false };
             return Self { latest, previous: None, at, changed_after: ProcessTick(0) };
         };
         let answered = seen.completed_by(&before.latest.answered);
+        let is_reader_outdated = seen.reader == ReaderView::Unanswered
+            && (before.latest.is_reader_outdated || answered.anonymous != before.latest.answered.anonymous);
         let changed_after =
             if before.latest.answered.has_same_entries(&answered) { before.changed_after } else { before.at };
-        Self { latest: Check { seen, answered }, previous: Some(before.latest), at, changed_after }
+        Self { latest: Check { seen, answered, is_reader_outdated }, previous: Some(before.latest), at, changed_after }
     }
 
     /// Returns true if both of the last two checks have seen this.
@@ -67,7 +71,8 @@ impl Check {
         let mut symptoms = self.answered.symptoms(if has_lacked_entries { &answered } else { &latest }, hides_entries);
         symptoms.retain(|symptom| symptom.diagnosis.sickness.lacks_entries());
         let faults = self.seen.symptoms(&latest, hides_entries).into_iter();
-        symptoms.extend(faults.filter(|symptom| !symptom.diagnosis.sickness.lacks_entries()));
+        symptoms
+            .extend(faults.filter(|symptom| self.is_reader_outdated || !symptom.diagnosis.sickness.lacks_entries()));
         symptoms
     }
 }

@@ -145,7 +145,7 @@ impl View {
         let anonymous = completed(&self.anonymous, &earlier.anonymous);
         let reader = match (&self.reader, &earlier.reader) {
             (ReaderView::LoggedIn(now), ReaderView::LoggedIn(before)) => ReaderView::LoggedIn(completed(now, before)),
-            (ReaderView::Unanswered, before) if anonymous == earlier.anonymous => before.clone(),
+            (ReaderView::Unanswered, before) => before.clone(),
             (now, _) => now.clone(),
         };
         Self { anonymous, reader, ..*self }
@@ -185,9 +185,9 @@ impl View {
         self.bases().any(|(_, it)| matches!(it, BaseAnswer::Fails(_) | BaseAnswer::Dropped | BaseAnswer::Unanswered(_)))
     }
 
-    /// Returns true if the server has neither a base entry nor the service account, which access rules cannot explain.
+    /// Returns true if the server says so itself, or shows neither a base entry nor the service account.
     pub(super) fn is_certainly_empty(&self) -> bool {
-        self.reader == ReaderView::Missing && self.shown_bases().next().is_none()
+        self.is_unsynchronized || (self.reader == ReaderView::Missing && self.shown_bases().next().is_none())
     }
 
     pub fn missing_bases(&self) -> impl Iterator<Item = &String> {

@@ -113,7 +113,6 @@ impl Reader {
         let Some(login) = self.login.as_ref().filter(|_| self.is_trial || !self.surveys.lock().is_empty()) else {
             return CheckLogin::Unknown;
         };
-        let lease = &login.leases[self.group_of(&connection.target.name) as usize];
         let hides_missing = self.kind_of_any_server().is_some_and(Kind::hides_missing_accounts);
         match self.log_in(connection, self.deadline(limit)).await {
             Ok(()) => CheckLogin::Accepted,
@@ -123,8 +122,6 @@ impl Reader {
             {
                 CheckLogin::NoAccount
             }
-            // Another login is still finding out whether its rejection only means that a server is empty.
-            Err(ReadError::CredentialsRefused(_)) if lease.is_held() => CheckLogin::Unknown,
             Err(ReadError::CredentialsRefused(Refusal { code, .. }) | ReadError::Failed(code)) => {
                 CheckLogin::Failed(code)
             }
@@ -175,10 +172,16 @@ impl Reader {
         group: Group,
         deadline: ProcessTick,
     ) -> Result<Option<(SemaphorePermit<'l>, Option<Report>)>, ReadError> {
-        if login.may_bypass_lease(server, group)? {
+        let queue = &login.leases[group as usize];
+        // The holder of the lease may still find that its rejection only means that one server is empty. Giving up
+        // meanwhile would fail the health checks and account reads at the other servers of the group.
+        let may_bypass = || {
+            let is_held = queue.is_held();
+            login.may_bypass_lease(server, group).or_else(|error| if is_held { Ok(false) } else { Err(error) })
+        };
+        if may_bypass()? {
             return Ok(None);
         }
-        let queue = &login.leases[group as usize];
         let mut lease = Box::pin(async {
             let lease = tokio::time::timeout(self.left(deadline), queue.acquire()).await;
             let lease = lease.ok().flatten().ok_or(ReadError::Busy)?;
@@ -194,7 +197,7 @@ impl Reader {
             () = tokio::time::sleep(MAX_LEASE_WAIT) => {}
         }
         login.attempts.lock().note_slow_lease(login.clock.now());
-        if login.may_bypass_lease(server, group)? { Ok(None) } else { lease.await }
+        if may_bypass()? { Ok(None) } else { lease.await }
     }
 
     fn refused(

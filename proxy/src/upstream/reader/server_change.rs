@@ -52,7 +52,7 @@ impl<'a> ServerChange<'a> {
                 kept = None;
             }
         }
-        let login = kept.cloned().or_else(|| self.new_account(is_move_open));
+        let login = kept.cloned().or_else(|| self.new_account(is_move_open.then_some(self.servers)));
         let reader = Reader::with_login(self.loaded, metrics, login, self.previous)?;
         Some(Arc::new(Reader { is_move_open: is_move_open.into(), ..reader }))
     }
@@ -66,9 +66,9 @@ impl<'a> ServerChange<'a> {
         self.loaded.material.directory_login.as_ref() == Some(&other.account)
     }
 
-    fn new_account(&self, has_moved: bool) -> Option<Arc<ReaderAccount>> {
+    fn new_account(&self, moved_to: Option<ServerSet>) -> Option<Arc<ReaderAccount>> {
         let account = self.loaded.material.directory_login.clone()?;
-        Some(Arc::new(ReaderAccount::new(account, has_moved.then_some(self.servers))))
+        Some(Arc::new(ReaderAccount::new(account, moved_to)))
     }
 
     /// Returns the rejections of `account` that still hold after the change.
@@ -94,7 +94,7 @@ impl Trial {
         let account = match last.take() {
             Some((servers, account)) if servers == change.servers && change.has_credentials_of(&account) => account,
             Some((_, account)) if !change.rejections(&account).is_empty() => account,
-            Some(_) | None => change.new_account(true)?,
+            Some(_) | None => change.new_account(Some(change.servers.on_trial()))?,
         };
         *last = Some((change.servers, account.clone()));
         Some(Reader { is_trial: true, ..Reader::with_login(change.loaded, metrics, Some(account), None)? })
@@ -114,6 +114,13 @@ impl Trial {
                 reader.note_rejection(login, &server, refusal);
             }
         }
+    }
+
+    /// Notes that `target` now shows its entries. If it has rejected the password before, it was still empty then.
+    pub fn note_entries_at(&self, target: &Target) {
+        let addresses = target.state.addresses.all();
+        let places = addresses.iter().filter_map(|address| Some(address.socket?.to_string())).collect();
+        self.0.lock().take_if(|(_, account)| !account.attempts.lock().rejections_at(&places).is_empty());
     }
 
     pub fn end(&self) {

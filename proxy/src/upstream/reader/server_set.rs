@@ -9,6 +9,11 @@ use crate::config::Upstream;
 pub(super) struct ServerSet(pub(super) [u8; 32]);
 
 impl ServerSet {
+    /// Identifies the attempt of a trial, whose failure at a server that was still empty must not outlast it.
+    pub(super) fn on_trial(self) -> Self {
+        Self(blake3::hash(&self.0).into())
+    }
+
     pub(super) fn of(upstreams: &[Upstream]) -> Self {
         let locations: BTreeSet<String> = upstreams.iter().map(location).collect();
         Self(blake3::hash(String::from_iter(locations).as_bytes()).into())

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use super::Routing;
+use super::redispatch::hash_of;
 use crate::codec::bind::{Bind, Method};
 use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::health::address::Observation;
@@ -31,24 +32,24 @@ impl Routing {
 
     /// Returns true if a server is skipped only because it looks empty.
     pub fn has_server_that_looks_empty(&self) -> bool {
-        self.targets.borrow().iter().any(|target| target.state.may_hide_entries())
+        self.targets.borrow().iter().any(|target| target.state.only_lacks_entries())
     }
 
     /// Returns the server that this bind tests as a canary, if there is one.
     pub(in crate::upstream) fn begin_canary_login(&self, bind: &Bind) -> Option<Arc<Target>> {
         let targets = self.targets();
         let name = NameHash::of(bind.name());
-        let mut suspects = targets.iter().filter(|it| bind.method() == Method::Password && it.state.may_hide_entries());
-        // Otherwise, a primary that never recovers would keep all clients from a standby that only hides its entries.
+        let mut suspects =
+            targets.iter().filter(|it| bind.method() == Method::Password && it.state.only_lacks_entries());
+        // Otherwise, a primary that never recovers would keep all clients from a standby that only looks empty.
         let now = self.now();
         let preferred = targets.complete_addresses(now);
-        let fails_anyway = !preferred.is_empty() && preferred.iter().all(|it| it.health().is_long_degraded(now));
+        let fails_anyway = !preferred.is_empty() && preferred.iter().all(|it| it.has_long_failed_logins(now));
         let found = suspects.find(|target| {
-            let takes_any =
-                fails_anyway && target.state.addresses.listed().iter().any(|it| !it.health().is_certainly_empty());
-            target
-                .state
-                .change_health(|it| it.canary_logins.begin(name) || (takes_any && it.canary_logins.begin_unchosen(now)))
+            let state = &target.state;
+            let is_chosen = state.may_hide_entries() && state.change_health(|it| it.canary_logins.begin(name));
+            let takes_any = fails_anyway && state.addresses.listed().iter().any(|it| it.health().may_have_users());
+            is_chosen || (takes_any && !state.health().canary_logins.has_rejected(hash_of(bind)))
         });
         found.cloned()
     }
@@ -67,6 +68,9 @@ impl Routing {
         }
         let (is_proven, now) = (own.address().is_healthy(), self.now());
         own.target().state.change_health(|it| {
+            if !has_logged_in {
+                it.canary_logins.note_rejection(hash_of(bind));
+            }
             if is_proven { it.canary_logins = CanaryLogins::default() } else { it.canary_logins.fail(now) }
         });
         has_logged_in

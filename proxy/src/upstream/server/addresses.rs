@@ -28,6 +28,8 @@ pub struct Address {
     /// Copies of the health, so that a login needs no lock.
     is_healthy: AtomicBool,
     awaits_binds: AtomicBool,
+    /// True if a client's bind has ended in an error or a timeout since the address was last healthy.
+    has_failed_bind: AtomicBool,
     /// The connections that serve clients.
     connections: AtomicU32,
     /// When a connection that serves clients last received something.
@@ -72,6 +74,7 @@ impl Address {
             health: Mutex::default(),
             is_healthy: AtomicBool::new(true),
             awaits_binds: AtomicBool::new(false),
+            has_failed_bind: AtomicBool::new(false),
             connections: AtomicU32::new(0),
             last_heard: AtomicU64::new(0),
             last_break: AtomicU64::new(0),
@@ -93,6 +96,7 @@ impl Address {
         let result = change(&mut health);
         self.is_healthy.store(health.is_healthy(), Ordering::Relaxed);
         self.awaits_binds.store(health.awaits_binds(), Ordering::Relaxed);
+        self.has_failed_bind.fetch_and(!health.is_healthy(), Ordering::Relaxed);
         result
     }
 
@@ -109,6 +113,12 @@ impl Address {
         self.health().outranks_empty(self.last_heard(), now)
     }
 
+    /// Returns true if it has long been degraded, and a client's bind has failed too. A server that is too slow for the
+    /// checks may still be fast enough for its clients.
+    pub fn has_long_failed_logins(&self, now: ProcessTick) -> bool {
+        self.has_failed_bind.load(Ordering::Relaxed) && self.health().is_long_degraded(now)
+    }
+
     pub(super) fn awaits_binds(&self) -> bool {
         self.awaits_binds.load(Ordering::Relaxed)
     }
@@ -118,6 +128,7 @@ impl Address {
     /// odd name.
     pub fn note_suspicious_bind(&self, bind: &Bind, answer: BindAnswer) {
         if answer != BindAnswer::Checked && bind.method() == Method::Password {
+            self.has_failed_bind.store(true, Ordering::Relaxed);
             self.suspicious_bind.lock().get_or_insert_with(|| SuspiciousBind { name: bind.name().into(), answer });
         }
     }

@@ -139,6 +139,13 @@ impl TargetState {
             && self.addresses.listed().iter().all(|address| address.health().may_hide_entries())
     }
 
+    /// Returns true if the server responds, but lacks entries at all of its addresses.
+    pub fn only_lacks_entries(&self) -> bool {
+        self.is_sick.load(Ordering::Relaxed)
+            && self.is_up()
+            && self.addresses.listed().iter().all(|it| it.lacks_entries())
+    }
+
     /// Returns true if the server was sick when it last answered, whether it is up or not. An empty replica that stops
     /// answering for a moment must not move up from the sick servers to those that are down, which are tried first.
     pub fn was_last_seen_sick(&self) -> bool {

@@ -118,7 +118,7 @@ fn logins_follow_it_if_the_former_address_accepts_connections_and_closes_them() 
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn a_logged_in_client_leaves_a_server_that_leaves_the_srv_record() {
+fn status_reports_the_clients_of_a_server_that_leaves_the_srv_record() {
     const SERVICE: &str = "_ldap._tcp.corp.test";
     let name_server = ports::free_loopback(&[53]);
     let names = Names::start(name_server);
@@ -136,8 +136,9 @@ fn a_logged_in_client_leaves_a_server_that_leaves_the_srv_record() {
         .start();
     let mut client = crowd::log_in(&proxy.endpoint(), &Slapd::dn("alice"), "right");
     list(&servers[1]);
-    client.set_patience(wait::PATIENCE * 3);
-    client.frames_to_end();
-    assert_eq!(login(&proxy.endpoint(), &Slapd::dn("alice"), "right"), 0);
+    let warns = || crate::reload_command::command(&proxy, &["status"]).1.contains("DNS no longer lists that server");
+    wait::until_true("the warning", wait::PATIENCE * 3, warns);
+    assert_eq!(client.bind(&Slapd::dn("alice"), "right"), 0);
+    wait::until_true("the end of the warning", wait::PATIENCE, || !warns());
     assert_eq!(servers[1].binds(&Slapd::dn("alice")), 1);
 }

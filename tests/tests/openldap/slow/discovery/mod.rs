@@ -2,6 +2,7 @@
 
 mod site;
 
+use bindproxy::codec::code::INVALID_CREDENTIALS;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait;
 use site::{ALICE, CLEAR, SOON, SRV, Site, endpoints, log_in_until, upstream_in};
@@ -24,7 +25,7 @@ fn binds_follow_the_weights_of_the_best_priority() {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn a_server_whose_record_is_gone_gets_no_new_bind_and_loses_its_clients() {
+fn a_server_whose_record_is_gone_gets_no_new_bind_and_keeps_its_clients_until_it_fails() {
     let site = Site::of(2);
     site.list(&[(0, 0, 1)]);
     let proxy = site.by_srv(CLEAR).start();
@@ -37,7 +38,33 @@ fn a_server_whose_record_is_gone_gets_no_new_bind_and_loses_its_clients() {
     assert!(log.find("SRCH attr=supportedControl").unwrap() < log.find(&format!("BIND dn=\"{ALICE}")).unwrap());
     assert_eq!(site.logins(&proxy, 50), [0, 50]);
 
-    assert!(logged_in.frames_to_end().is_empty(), "a client of the removed server is disconnected");
+    let checks = || site.servers[0].logged("SRCH attr=supportedControl");
+    let before = checks();
+    wait::until_true("two checks of the unlisted server", SOON, || {
+        assert_eq!(logged_in.who_am_i(), format!("dn:{ALICE}"));
+        checks() >= before + 2
+    });
+
+    site.servers[0].process().freeze();
+    logged_in.set_patience(2 * SOON);
+    assert!(logged_in.frames_to_end().is_empty());
+    site.servers[0].process().thaw();
+}
+
+#[test]
+#[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
+fn an_old_password_fails_once_while_dns_rotates_quiet_servers() {
+    let site = Site::of(2);
+    site.list(&[(0, 0, 1)]);
+    let proxy = site.by_srv(CLEAR).section("cache", "firstTTLSeconds: 900").start();
+    for number in [0, 1, 0] {
+        site.list(&[(number, 0, 1)]);
+        wait::until_true("the lookup", SOON, || {
+            upstream_in(&proxy, "/api/v1/status")["endpoints"].to_string().contains(&format!("dc{number}."))
+        });
+        assert_eq!(login(&proxy.endpoint(), ALICE, "old"), INVALID_CREDENTIALS);
+    }
+    assert_eq!(site.binds(), [1, 0]);
 }
 
 #[test]
