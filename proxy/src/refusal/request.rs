@@ -40,8 +40,8 @@ refusals! {
         "no directory server can be reached; `bindproxy status` says why";
     ConnectionLost: UNAVAILABLE, "the connection to the directory was lost",
         "its connection to the directory was lost; see the directory's log";
-    CanaryLoginFailed: UNAVAILABLE, "the directory server that takes writes cannot log you in; try again",
-        "it is a writer's login, tried at a sick server with a better priority; `bindproxy status` says what that lacks";
+    CanaryLoginFailed: UNAVAILABLE, "the directory server may lack your account; try again",
+        "it was rejected by a server that may be empty or incomplete; run `bindproxy status` to see what that server lacks";
     TimedOut: UNAVAILABLE, "the directory did not answer in time",
         "the directory did not answer within upstreamPolicy.requestTimeoutSeconds; raise that, or see the directory's log";
     AllInUse: BUSY, "all connections to the directory are in use",

@@ -9,7 +9,9 @@ use std::time::Duration;
 use bindproxy_directory::message;
 use tokio::sync::watch;
 
-use super::site::{BASE, Condition, Data, Naming, SERVICE_ACCOUNT, SHARED_NAME, Site, address_of, hostname_of};
+use super::site::{
+    BASE, Condition, Data, FIRST_USER, Naming, SERVICE_ACCOUNT, SHARED_NAME, Site, address_of, hostname_of,
+};
 use crate::codec::bind_request::{self, Authentication};
 use crate::codec::frame::Peek;
 use crate::codec::{code, edit, element, oid, op};
@@ -138,7 +140,8 @@ impl Connection {
         if name.is_empty() {
             return code::SUCCESS;
         }
-        if matches!(site.servers[self.number].data, Data::Partial | Data::Empty) {
+        let data = site.servers[self.number].data;
+        if data == Data::Empty || (data == Data::Partial && name != FIRST_USER) {
             return code::INVALID_CREDENTIALS;
         }
         controls.push(message::password_policy_response(None));
@@ -162,6 +165,7 @@ impl Connection {
         let is_subtree = parts(request, peek).nth(1) != Some(&[0]);
         match server.data {
             Data::Unreplicated if base.starts_with("uid=") => send_entry(pipe, peek, base, &[]),
+            Data::Partial if base == FIRST_USER => send_entry(pipe, peek, base, &[]),
             _ if base != BASE || (server.is_closed && !self.is_logged_in) => code::NO_SUCH_OBJECT,
             Data::Empty => code::NO_SUCH_OBJECT,
             _ if is_subtree => code::SUCCESS,

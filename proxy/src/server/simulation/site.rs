@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 pub const BASE: &str = "dc=example,dc=org";
 pub const SERVICE_ACCOUNT: &str = "cn=proxy,dc=example,dc=org";
+pub const FIRST_USER: &str = "uid=first,dc=example,dc=org";
 pub const SHARED_NAME: &str = "ldap.example.org";
 
 /// How the configuration names a server.
@@ -34,7 +35,7 @@ pub enum Data {
     Complete,
     /// A complete copy without a `contextCSN`.
     Unreplicated,
-    /// It has its base entry, but no user and no `contextCSN`.
+    /// It has its base entry and [`FIRST_USER`], but no other user and no `contextCSN`.
     Partial,
     Empty,
 }
@@ -75,6 +76,7 @@ pub struct Site {
     pub has_priorities: bool,
     pub has_health_checks: bool,
     pub has_service_account: bool,
+    pub has_soft_lockout: bool,
     pub shares_connections: bool,
     pub is_renamed: bool,
     pub directory_password: u32,
@@ -109,6 +111,7 @@ impl Site {
             has_priorities: true,
             has_health_checks: true,
             has_service_account: false,
+            has_soft_lockout: false,
             shares_connections: false,
             is_renamed: false,
             directory_password: 0,
@@ -214,6 +217,9 @@ impl Site {
         }
         if self.has_service_account {
             text += &format!("directory: {{bindDN: '{SERVICE_ACCOUNT}', passwordFile: password}}\n");
+        }
+        if self.has_soft_lockout {
+            text += "softLockout: {}\nlockoutPolicy: {threshold: 5, windowSeconds: 1800}\n";
         }
         text
     }

@@ -1,13 +1,18 @@
 //! The time limits of removed, unlisted, and stalled servers, and the repeated check of a waiting change.
 
+use futures_util::future::join_all;
+
 use super::client::Client;
 use super::client::Response::{self, Success};
 use super::directory::{CORRECT, Logged, OLD};
 use super::run::{Run, pass, simulate};
 use super::site::Condition::{Busy, Refusing, Silent, Stalled, Up};
-use super::site::Event::{Add, Becomes, ChangePassword, CloseToAnonymous, Holds, List, Omit, Remove, SavePassword};
+use super::site::Event::{
+    Add, Becomes, ChangePassword, CloseToAnonymous, Holds, List, Omit, Remove, Rename, SavePassword,
+};
 use super::site::Naming::{Discovered, Own};
-use super::site::{BASE, Data, Site};
+use super::site::{BASE, Data, FIRST_USER, Site};
+use crate::codec::code::{INVALID_CREDENTIALS, UNAVAILABLE};
 
 async fn log_in(run: &Run, member: usize, server: usize) -> Client {
     let mut client = run.members[member].connect();
@@ -131,6 +136,77 @@ fn a_standby_that_only_looks_empty_takes_over_from_a_primary_that_does_not_recov
             });
         }
     }
+}
+
+/// Sends logins until the primary has been stalled for long enough, and has failed one of them.
+async fn stall_primary(run: &mut Run) {
+    pass(20).await;
+    run.apply(Becomes(0, Stalled));
+    pass(20).await;
+    let responses = join_all(run.members.iter().map(async |it| it.connect().bind("uid=early", CORRECT).await)).await;
+    assert!(responses.iter().all(|it| matches!(it, Response::Error(code) if *code != INVALID_CREDENTIALS)));
+    pass(20).await;
+}
+
+#[test]
+fn a_standby_without_a_context_csn_takes_over_with_soft_lockout() {
+    let site = Site { has_soft_lockout: true, ..Site::of(&[Own; 2]) }.with_service_account();
+    simulate(site.after(Holds(1, Data::Unreplicated)), async |run| {
+        stall_primary(run).await;
+        log_in(run, 0, 1).await;
+    });
+}
+
+#[test]
+fn a_partial_copy_rejects_no_correct_password_while_the_primary_stalls() {
+    simulate(Site::of(&[Own; 2]).after(Holds(1, Data::Partial)), async |run| {
+        stall_primary(run).await;
+        assert_eq!(run.members[0].connect().bind(FIRST_USER, CORRECT).await, Success(1));
+        for _ in 0..3 {
+            assert_eq!(run.members[0].connect().bind("uid=last", CORRECT).await, Response::Error(UNAVAILABLE));
+            pass(10).await;
+        }
+    });
+}
+
+#[test]
+fn an_old_password_fails_once_in_the_cluster_at_a_standby_that_only_looks_empty() {
+    simulate(Site { members: 3, ..Site::of(&[Own; 2]) }.after(CloseToAnonymous(1)), async |run| {
+        stall_primary(run).await;
+        for member in 0..3 {
+            assert_eq!(
+                run.members[member].connect().bind("uid=phone", OLD).await,
+                Response::Error(INVALID_CREDENTIALS)
+            );
+            pass(1).await;
+        }
+        assert_eq!(run.directory.log.take().iter().filter(|it| it.1 == Logged::OldPasswordFailed).count(), 1);
+    });
+}
+
+#[test]
+fn a_server_that_was_silent_before_the_access_rules_changed_makes_no_other_look_empty() {
+    simulate(Site::of(&[Own; 3]), async |run| {
+        for (event, seconds) in [(Becomes(2, Silent), 60), (CloseToAnonymous(0), 7), (CloseToAnonymous(1), 30)] {
+            pass(10).await;
+            run.apply(event);
+            pass(seconds).await;
+        }
+        log_in(run, 0, 0).await;
+    });
+}
+
+#[test]
+fn a_discovered_server_stays_down_when_its_upstream_is_renamed() {
+    simulate(Site::of(&[Discovered; 2]), async |run| {
+        run.apply(Becomes(0, Silent));
+        pass(40).await;
+        run.apply(Rename);
+        while !run.is_applied() {
+            pass(1).await;
+        }
+        assert_eq!(run.members[0].settings.load().targets.iter().filter(|it| it.state.is_up()).count(), 1);
+    });
 }
 
 #[test]

@@ -81,11 +81,21 @@ impl BindExchange<'_> {
                     PolicyControl::AsSent => None,
                 };
                 let upstream = attached.target().name.clone();
-                // This bind tested a server that looks empty. If it really is, it refuses right passwords too. So the
-                // client gets `unavailable` (52) and tries again, and no failure is remembered.
-                if is_canary
-                    && !Box::pin(attached.finish_canary_login(&worker.pool.routing, bind, refused_at.is_none())).await
-                {
+                // A server that lacks the account rejects its correct password too. So the client gets `unavailable`
+                // (52) and tries again, and no failure is remembered. The password policy control shows that the server
+                // has the account and has counted the failure, which must then be cached.
+                let shows_account = verdict.as_ref().is_some_and(Verdict::has_password_policy_control);
+                let is_doubtful = if is_canary {
+                    let has_logged_in = refused_at.is_none();
+                    !Box::pin(attached.finish_canary_login(&worker.pool.routing, bind, has_logged_in)).await
+                        && (has_logged_in || !shows_account)
+                } else {
+                    code == Some(code::INVALID_CREDENTIALS)
+                        && !shows_account
+                        && (adds || bind.asks_for_password_policy())
+                        && attached.address().health().may_be_partial_copy()
+                };
+                if is_doubtful {
                     self.session.link.drop_connection();
                     return Err(Refusal::CanaryLoginFailed.into());
                 }

@@ -19,6 +19,7 @@ use crate::upstream::health::view::BindAnswer;
 use crate::upstream::pool::probing_read::{FailedProbe, ProbedRead};
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::reader::{ReadError, Reader, is_patient};
+use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 
 /// Time limit for a read that the bind can do without. If the soft lockout needs the read, the request timeout applies
@@ -115,8 +116,33 @@ impl BindExchange<'_> {
         let bind = self.request;
         let (worker, is_dedicated) = (self.session.worker.clone(), self.session.link.is_dedicated());
         let is_other = |own: &ExclusiveConnection| refused_at.is_some_and(|it| !Arc::ptr_eq(it, own.address()));
+        let read_on = async |own: &mut OwnConnection<'_>| {
+            if let Some(failed) = &failed_probe {
+                worker.pool.note_replacement(failed, own);
+            }
+            own.read_account(&worker.pool, reader, bind.name(), limit).await
+        };
+        let read_elsewhere = async |target: &Arc<Target>| {
+            let Some(mut other) = worker.pool.checkout_for_reading(target, limit).await else {
+                return Ok(Err(ReadError::Busy));
+            };
+            let read = if is_other(&other) {
+                Ok(Err(ReadError::OtherServer))
+            } else {
+                read_on(&mut other.as_mut().into()).await
+            };
+            if !is_broken(&read) {
+                worker.pool.give_back(*other);
+            }
+            read
+        };
         if refused_at.is_none() && !is_dedicated {
             self.leave_slower_connection();
+            // With soft lockout, a read at the stalled server would keep the bind from ever reaching the standby.
+            let routing = &worker.pool.routing;
+            if let Some(standby) = routing.has_server_that_looks_empty().then(|| routing.last_resort(bind)).flatten() {
+                return Ok((standby.name.clone(), read_elsewhere(&standby).await));
+            }
         }
         // After a refusal, stay on the connection that carried the bind. That very refusal may have made the server
         // sick, and `attach` would then choose another one, which cannot say why the bind was refused.
@@ -134,28 +160,10 @@ impl BindExchange<'_> {
         if is_removed || is_other(&attached) {
             return Ok((server, Ok(Err(ReadError::OtherServer))));
         }
-        let read_on = async |own: &mut OwnConnection<'_>| {
-            if let Some(failed) = &failed_probe {
-                worker.pool.note_replacement(failed, own);
-            }
-            own.read_account(&worker.pool, reader, bind.name(), limit).await
-        };
-        let is_broken = |read: &ProbedRead| matches!(read, Err(_) | Ok(Err(ReadError::Exchange(_))));
         if is_dedicated {
             // Read on another connection. A gateway for a second factor treats the first bind of a connection
             // differently, so the reader account must not bind on the client's.
-            let Some(mut other) = worker.pool.checkout_for_reading(attached.target(), limit).await else {
-                return Ok((server, Ok(Err(ReadError::Busy))));
-            };
-            let read = if is_other(&other) {
-                Ok(Err(ReadError::OtherServer))
-            } else {
-                read_on(&mut other.as_mut().into()).await
-            };
-            if !is_broken(&read) {
-                worker.pool.give_back(*other);
-            }
-            return Ok((server, read));
+            return Ok((server, read_elsewhere(attached.target()).await));
         }
         if refused_at.is_none() {
             worker.pool.replace_reader(&attached);
@@ -170,6 +178,9 @@ impl BindExchange<'_> {
             Ok(Err(ReadError::Exchange(ExchangeError::Lost(_)))) => {
                 attached.address().note_suspicious_bind(bind, BindAnswer::DROPPED)
             }
+            Ok(Err(ReadError::Exchange(ExchangeError::Timeout(_)))) if limit > OPTIONAL_READ_TIMEOUT => {
+                attached.address().note_failed_login()
+            }
             Ok(_) | Err(_) => {}
         }
         if is_broken(&read) {
@@ -177,4 +188,8 @@ impl BindExchange<'_> {
         }
         Ok((server, read))
     }
+}
+
+fn is_broken(read: &ProbedRead) -> bool {
+    matches!(read, Err(_) | Ok(Err(ReadError::Exchange(_))))
 }

@@ -65,6 +65,10 @@ pub struct AddressHealth {
     pub(super) read_fault: Option<Sickness>,
     /// True from the first check that makes it look empty, before a second one has confirmed that.
     looks_empty: bool,
+    /// When it last had no symptom of missing entries.
+    last_complete: ProcessTick,
+    /// True if it lacks the `contextCSN` of a server that has stalled.
+    may_be_partial_copy: bool,
     failing_suffixes: FailingSuffixes,
     proof: Proof,
     failed_logins: FailedLogins,
@@ -197,7 +201,7 @@ impl AddressHealth {
     pub fn views_for_comparison(&self, last_heard: ProcessTick, now: ProcessTick) -> Option<ComparedViews> {
         let check = &self.last_checks.as_ref().filter(|_| !self.is_refusing())?.latest;
         let latest = (!self.is_long_silent(last_heard, now)).then(|| check.seen.clone());
-        Some(ComparedViews { latest, answered: check.answered.clone() })
+        Some(ComparedViews { latest, answered: check.answered.clone(), checked: self.last_checked()? })
     }
 
     fn is_refusing(&self) -> bool {
@@ -290,6 +294,14 @@ impl AddressHealth {
         let Some(LastChecks { latest, previous, at, changed_after: _ }) = &self.last_checks else { return };
         let has_lacked_entries = self.looks_empty || self.lacks_entries();
         let hides_entries = self.proof == Proof::HasEntries;
+        if !has_lacked_entries {
+            self.last_complete = now;
+        }
+        // A server that was long silent before these entries disappeared cannot show a later change of the access rules.
+        let is_witness =
+            |it: &&ComparedViews| it.latest.is_some() || self.last_complete.since(it.checked) < MAX_SERVER_PAUSE;
+        let others: &[&ComparedViews] = &others.iter().copied().filter(is_witness).collect::<Vec<_>>();
+        self.may_be_partial_copy = latest.lacks_context_csn_of(others);
         let symptoms = latest.symptoms(others, has_lacked_entries, hides_entries);
         self.looks_empty = symptoms.iter().any(|symptom| symptom.diagnosis.sickness == Sickness::Empty);
         let partial = symptoms.iter().filter(|symptom| symptom.is_partial);
@@ -340,6 +352,11 @@ impl AddressHealth {
     /// Returns true if it is sick only because it denies entries, which it may merely hide from the checks.
     pub fn may_hide_entries(&self) -> bool {
         self.sickness_by_checks() == Some(Sickness::Empty) && self.outage.is_none()
+    }
+
+    /// Returns true if it may be in the middle of its first copy, so that one user's login says nothing about the others.
+    pub fn may_be_partial_copy(&self) -> bool {
+        self.may_be_partial_copy
     }
 
     /// Returns true if it responds, and the entries that it lacks may only be hidden or unreplicated.

@@ -6,6 +6,7 @@
 use bindproxy_core::time::ProcessTick;
 
 use super::comparison::Symptom;
+use super::sickness::Sickness;
 use super::view::{ReaderView, View};
 
 #[derive(Debug)]
@@ -33,6 +34,8 @@ pub struct ComparedViews {
     /// `None` if its last check is too old.
     pub latest: Option<View>,
     pub answered: View,
+    /// When its last successful check began.
+    pub checked: ProcessTick,
 }
 
 impl LastChecks {
@@ -56,6 +59,13 @@ impl LastChecks {
 }
 
 impl Check {
+    /// Returns true if one of the `others` that still responds has shown a `contextCSN` that this server lacks.
+    pub(super) fn lacks_context_csn_of(&self, others: &[&ComparedViews]) -> bool {
+        let responding: Vec<&View> = others.iter().filter(|it| it.latest.is_some()).map(|it| &it.answered).collect();
+        let symptoms = self.answered.symptoms(&responding, true);
+        symptoms.iter().any(|it| it.diagnosis.sickness == Sickness::Incomplete && !it.is_partial)
+    }
+
     /// Returns what is wrong with the server, missing entries first.
     ///
     /// The earlier answers of the `others` count only against a server that `has_lacked_entries` already. Otherwise, a

@@ -44,7 +44,7 @@ pub struct Watches {
     pub suffixes: bool,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct ServerHealth {
     availability: Availability,
     has_served: bool,

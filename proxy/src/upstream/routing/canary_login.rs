@@ -39,17 +39,24 @@ impl Routing {
     pub(in crate::upstream) fn begin_canary_login(&self, bind: &Bind) -> Option<Arc<Target>> {
         let targets = self.targets();
         let name = NameHash::of(bind.name());
-        let mut suspects =
-            targets.iter().filter(|it| bind.method() == Method::Password && it.state.only_lacks_entries());
-        // Otherwise, a primary that never recovers would keep all clients from a standby that only looks empty.
-        let now = self.now();
+        let mut suspects = targets.iter().filter(|it| bind.method() == Method::Password && it.state.may_hide_entries());
+        let chosen = suspects.find(|target| target.state.change_health(|it| it.canary_logins.begin(name)));
+        chosen.cloned().or_else(|| self.last_resort(bind))
+    }
+
+    /// Returns a server that only looks empty, if this bind would fail at all others anyway. Otherwise, a primary that
+    /// never recovers would keep all clients from a working standby.
+    pub fn last_resort(&self, bind: &Bind) -> Option<Arc<Target>> {
+        let (targets, now) = (self.targets(), self.now());
         let preferred = targets.complete_addresses(now);
         let fails_anyway = !preferred.is_empty() && preferred.iter().all(|it| it.has_long_failed_logins(now));
-        let found = suspects.find(|target| {
+        if !fails_anyway || bind.method() != Method::Password {
+            return None;
+        }
+        let found = targets.iter().find(|target| {
             let state = &target.state;
-            let is_chosen = state.may_hide_entries() && state.change_health(|it| it.canary_logins.begin(name));
-            let takes_any = fails_anyway && state.addresses.listed().iter().any(|it| it.health().may_have_users());
-            is_chosen || (takes_any && !state.health().canary_logins.has_rejected(hash_of(bind)))
+            let may_have_users = state.addresses.listed().iter().any(|it| it.health().may_have_users());
+            state.only_lacks_entries() && may_have_users && !state.health().canary_logins.has_rejected(hash_of(bind))
         });
         found.cloned()
     }

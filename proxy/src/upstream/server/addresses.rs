@@ -128,9 +128,13 @@ impl Address {
     /// odd name.
     pub fn note_suspicious_bind(&self, bind: &Bind, answer: BindAnswer) {
         if answer != BindAnswer::Checked && bind.method() == Method::Password {
-            self.has_failed_bind.store(true, Ordering::Relaxed);
+            self.note_failed_login();
             self.suspicious_bind.lock().get_or_insert_with(|| SuspiciousBind { name: bind.name().into(), answer });
         }
+    }
+
+    pub fn note_failed_login(&self) {
+        self.has_failed_bind.store(true, Ordering::Relaxed);
     }
 
     pub fn has_connections(&self) -> bool {

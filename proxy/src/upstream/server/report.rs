@@ -46,8 +46,14 @@ impl Target {
         let is_adopted =
             (address.socket.is_some() || former.endpoint == self.endpoint) && self.state.addresses.adopt(address);
         if is_adopted {
-            let canary_logins = former.state.change_health(|health| health.canary_logins.clone());
-            self.state.change_health(|health| health.canary_logins = canary_logins);
+            let before = former.state.change_health(|health| health.clone());
+            self.state.change_health(|health| {
+                if former.endpoint == self.endpoint {
+                    *health = before;
+                } else {
+                    health.canary_logins = before.canary_logins;
+                }
+            });
             self.update(address, |_| {});
         }
         is_adopted

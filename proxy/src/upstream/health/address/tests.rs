@@ -126,7 +126,7 @@ fn is_healthy_beside(health: &mut AddressHealth, own: &View, other: &View, at: u
 }
 
 fn shown(view: &View) -> ComparedViews {
-    ComparedViews { latest: Some(view.clone()), answered: view.clone() }
+    ComparedViews { latest: Some(view.clone()), answered: view.clone(), checked: ProcessTick(0) }
 }
 
 fn is_healthy_compared_with(health: &mut AddressHealth, own: &View, other: &ComparedViews, at: u64) -> bool {

@@ -272,7 +272,10 @@ impl Group {
             match pool.routing.targets().advice(route, shared.opened, pool.now()) {
                 Advice::Stay => continue,
                 Advice::CutOff if !self.is_finishing(&shared) => drop(shared.end()),
-                Advice::Leave if self.is_overdue(&shared) => drop(shared.end()),
+                Advice::Leave if self.is_overdue(&shared) => {
+                    shared.vacate_paging_place();
+                    shared.role.set(Role::Retiring);
+                }
                 Advice::Leave | Advice::CutOff if shared.is_serving() => shared.role.set(Role::Retiring),
                 Advice::Leave | Advice::CutOff => {}
             }
