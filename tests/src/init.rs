@@ -74,11 +74,11 @@ impl Init {
         outcome.output
     }
 
-    /// Returns the option that `init` offers for the untrusted certificate at `url`.
-    pub fn offered_pin(&self, url: &str) -> String {
+    /// Returns the option that pins the untrusted certificate at `url`.
+    pub fn pin(&self, url: &str) -> String {
         let error = self.fail(1, &[url.to_owned()]);
-        let offer = error.lines().find_map(|line| line.strip_prefix("  --pin-sha256 "));
-        format!("--pin-sha256={}", offer.unwrap_or_else(|| panic!("no pin is offered: {error}")))
+        let shown = error.lines().find_map(|line| line.strip_prefix("  SHA-256 fingerprint: "));
+        format!("--pin-sha256={}", shown.unwrap_or_else(|| panic!("no fingerprint is shown: {error}")))
     }
 
     /// Returns the names in the folder, sorted.
@@ -104,6 +104,18 @@ impl Init {
             scrape::get(self.admin, "/readyz").is_some_and(|(status, _)| status == 200)
         });
         proxy
+    }
+
+    /// Runs another command with the written configuration, and returns its output.
+    pub fn ask(&self, arguments: &[&str]) -> String {
+        let mut command = Command::new(binary());
+        command.current_dir(self.folder.path()).env(PATIENT_READS_VARIABLE, "1");
+        process::outcome(command.args(arguments).args(["--config", "bindproxy.yaml"])).1
+    }
+
+    /// Returns a page of the running proxy that needs no token.
+    pub fn get(&self, path: &str) -> String {
+        scrape::get(self.admin, path).expect("an answer").1
     }
 
     pub fn endpoint(&self) -> Endpoint {

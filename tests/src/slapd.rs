@@ -52,6 +52,8 @@ pub struct Settings {
     pub clock_lead: i32,
     /// Lines of `slapd.conf` that do not belong to the database.
     pub global: &'static str,
+    /// Lines of `slapd.conf` after those of the database, such as further overlays or databases.
+    pub after_database: String,
     /// The provider side of syncrepl (RFC 4533).
     pub provides_sync: bool,
     /// The overlay sssvlv: sorting and virtual list views. It keeps an unfinished one until its connection ends, at
@@ -454,7 +456,7 @@ chain-idassert-bind bindmethod=simple binddn={ADMIN} credentials={ADMIN_PASSWORD
     } else {
         settings.access.iter().map(|rule| format!("access {rule}\n")).collect()
     };
-    let global = settings.global;
+    let (global, after_database) = (settings.global, &settings.after_database);
     let replica = if settings.is_replica { format!("updatedn {ADMIN}") } else { String::new() };
     let slow_module = if settings.has_slow_entry { "moduleload retcode" } else { "" };
     let slow_entry = if settings.has_slow_entry {
@@ -526,6 +528,7 @@ ppolicy_default cn=default,ou=policies,{SUFFIX}
 {provider}
 {forwarding}
 {slow_entry}
+{after_database}
 {second_database}
 {monitor}
 "

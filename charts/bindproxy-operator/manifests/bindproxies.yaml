@@ -552,6 +552,11 @@ spec:
                     required:
                     - name
                     type: object
+                  passThroughAuthentication:
+                    description: |-
+                      Set this if the directory passes binds to another service, as OpenLDAP does with saslauthd or the `remoteauth`
+                      overlay. Entries then show neither password changes nor lockouts, so a cached failure ends with its TTL.
+                    type: boolean
                   people:
                     default:
                       displayNameAttribute: displayName

@@ -30,6 +30,10 @@ pub struct Directory {
     #[serde(default = "check_seconds")]
     #[schemars(range(min = 1, max = 3600))]
     pub check_seconds: i32,
+    /// Set this if the directory passes binds to another service, as OpenLDAP does with saslauthd or the `remoteauth`
+    /// overlay. Entries then show neither password changes nor lockouts, so a cached failure ends with its TTL.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pass_through_authentication: bool,
 }
 
 /// How users are found by login name, email address, or part of their name.

@@ -32,6 +32,10 @@ pub struct Directory {
     /// How long the proxy uses the state of an account before reading it again, in seconds.
     #[schemars(range(min = 1, max = HOUR))]
     pub check_seconds: Seconds,
+    /// Set this if the directory passes binds to another service, as OpenLDAP does with saslauthd or the `remoteauth`
+    /// overlay. Entries then show neither password changes nor lockouts, so a cached failure ends with its TTL.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub pass_through_authentication: bool,
 }
 
 impl Directory {
@@ -50,6 +54,7 @@ impl Default for Directory {
             base_dns: Vec::new(),
             people: People::default(),
             check_seconds: Seconds(2),
+            pass_through_authentication: false,
         }
     }
 }

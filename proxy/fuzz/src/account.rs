@@ -18,11 +18,7 @@ pub fn account(data: &[u8]) {
     let entry = entry(&String::from_utf8_lossy(name), lines);
     let people = People::from(&bindproxy::config::People::default());
     assert!(login_of(&entry.dn).chars().count() <= entry.dn.chars().count());
-    drop(policy_discovery::begin(
-        &entry,
-        &Configured { base_dns: Vec::new(), lockout: None, covers_hidden: false },
-        NOW,
-    ));
+    drop(policy_discovery::begin(&entry, &Configured::default(), NOW));
     for (kind, is_samba) in Kind::ALL.iter().map(|&kind| (kind, false)).chain([(Kind::ActiveDirectory, true)]) {
         let domain = Domain { dns: "corp.example".into(), netbios: "CORP".into(), is_samba, ..Domain::default() };
         let mut directory = Directory { base_dns: vec!["dc=corp".into()], domain, ..Directory::new(kind, None) };

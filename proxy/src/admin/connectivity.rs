@@ -4,21 +4,24 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::{Directory, DirectoryTime, policy_discovery, system_accounts};
+use bindproxy_core::account::assessment::Survey;
+use bindproxy_core::account::{Directory, DirectoryTime, Unreadable, policy_discovery, system_accounts};
 use bindproxy_help_desk::api::{CheckFinding, CheckReport, CheckResult};
 use bindproxy_help_desk::words::rfc3339;
 use tokio::task::JoinError;
 
 use super::logins::{LoginProblem, Logins};
 use super::named_entries::NamedEntries;
-use super::{cache_only, guesses, own_certificates};
+use super::{cache_only, guesses, omitted_suffixes, own_certificates};
+use crate::clock::Clock;
 use crate::config::{Listener, ListenerTls, Pin, Problem, SoftLockout, unwritable_audit_file, unwritable_state_folder};
 use crate::relay::Relays;
 use crate::upstream::check::diagnosis::diagnose;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::connection::implicit_login::{WHO_AM_I_UNANSWERED, WHO_AM_I_UNANSWERED_REMEDY};
 use crate::upstream::discover::endpoints::Endpoints;
-use crate::upstream::reader::{ReadError, Reader};
+use crate::upstream::reader::{ReadError, Reader, own_expiry};
+use crate::upstream::safety::{self, Circumstances};
 use crate::upstream::server::Target;
 use crate::upstream::server::permits::{Permit, Permits};
 use crate::upstream::targets::Targets;
@@ -43,6 +46,7 @@ pub async fn check_connectivity(
     dialer: &Arc<Dialer>,
     settings: &Settings,
     relays: &Relays,
+    circumstances: Circumstances,
     longest: Duration,
 ) -> CheckReport {
     let (targets, named) = (&settings.targets, NamedEntries::of(&settings.config));
@@ -53,7 +57,8 @@ pub async fn check_connectivity(
         let (dialer, targets, target, named) = (dialer.clone(), targets.clone(), target.clone(), named.clone());
         let logins = logins.clone();
         tokio::spawn(async move {
-            check_server(&dialer, &targets, &target, &named, &logins, has_ldaps_listener, longest).await
+            let context = Context { named: &named, logins: &logins, has_ldaps_listener, circumstances };
+            check_server(&dialer, &targets, &target, context, longest).await
         })
     };
     let asked: Vec<_> = targets.iter().map(ask).collect();
@@ -138,13 +143,19 @@ fn task_failed(error: &JoinError) -> CheckFinding {
     CheckFinding::failed("this check".to_owned(), &error.to_string())
 }
 
+/// What the checks of all servers have in common.
+struct Context<'a> {
+    named: &'a NamedEntries,
+    logins: &'a Logins,
+    has_ldaps_listener: bool,
+    circumstances: Circumstances,
+}
+
 async fn check_server(
     dialer: &Dialer,
     targets: &Targets,
     target: &Arc<Target>,
-    named: &NamedEntries,
-    logins: &Logins,
-    has_ldaps_listener: bool,
+    Context { named, logins, has_ldaps_listener, circumstances }: Context<'_>,
     longest: Duration,
 ) -> Vec<CheckFinding> {
     let limit = targets.policy.connect_timeout_seconds.duration().min(longest);
@@ -197,6 +208,8 @@ async fn check_server(
                     result: match (&access.message, access.is_readable()) {
                         (None, _) => CheckResult::Good,
                         (Some(_), true) => CheckResult::Warning,
+                        // A new directory has no other account than its sample.
+                        (Some(_), false) if surveyed.readable == Err(Unreadable::OnlyDisabled) => CheckResult::Warning,
                         (Some(_), false) => CheckResult::Failed,
                     },
                     about,
@@ -208,6 +221,9 @@ async fn check_server(
                 if let Some(permit) = permits.try_take() {
                     findings.extend(hidden_system_accounts(dialer, target, permit, reader, &surveyed, limit).await);
                 }
+                findings.extend(expiring_service_account(&surveyed, &target.name, dialer.clock));
+                let omitted = omitted_suffixes::find(dialer, target, reader, &surveyed, limit).await;
+                findings.extend(omitted.iter().map(|suffix| suffix.finding(&surveyed, &target.name)));
                 directory = Some(surveyed);
                 if let Some(permit) = permits.try_take().filter(|_| !named.is_empty()) {
                     let missing = async {
@@ -226,7 +242,8 @@ async fn check_server(
     }
     // The lockout is reported only if the directory could be read or the configuration has a lockout policy.
     if directory.is_some() || targets.lockout.is_some() {
-        let safety = unpooled_reads::safety(targets, directory.as_deref());
+        let survey = directory.as_deref().map_or(Survey::Unread, Survey::Known);
+        let safety = safety::assess(targets, Some(target), survey, circumstances);
         findings.push(CheckFinding {
             result: if safety.is_safe() { CheckResult::Good } else { CheckResult::Warning },
             about: format!("lockout at {}", target.name),
@@ -241,6 +258,17 @@ async fn check_server(
         findings.extend(soft_lockout_findings(settings, &directory, &target.name, targets.in_shadow));
     }
     findings
+}
+
+/// A distant date is only mentioned, because some sites replace the password every year as a routine.
+fn expiring_service_account(directory: &Directory, server: &str, clock: Clock) -> Option<CheckFinding> {
+    const WARNING_DAYS: u32 = 180;
+    let is_near = own_expiry::warning(directory, WARNING_DAYS, clock).is_some();
+    Some(CheckFinding {
+        result: if is_near { CheckResult::Warning } else { CheckResult::Good },
+        about: format!("service account at {server}"),
+        message: Some(own_expiry::warning(directory, u32::MAX, clock)?),
+    })
 }
 
 /// Runs the searches for locks and for a person. Logins need neither, so a failure is only a warning.
@@ -328,7 +356,7 @@ fn soft_lockout_findings(
         );
         findings.push(finding("budget", CheckResult::Good, message));
     }
-    findings.push(match guesses::allowed(directory.lockout, settings) {
+    findings.push(match guesses::allowed(directory.known_lockout(), settings) {
         Ok(message) => finding("guesses", CheckResult::Good, message),
         Err(message) => finding("guesses", CheckResult::Warning, message),
     });

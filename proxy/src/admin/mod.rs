@@ -13,6 +13,7 @@ pub mod flush_body;
 mod guesses;
 pub(crate) mod logins;
 mod named_entries;
+pub(crate) mod omitted_suffixes;
 mod own_certificates;
 pub mod query;
 mod routes;

@@ -17,6 +17,7 @@ use crate::relay::Relays;
 use crate::upstream::check::checker;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::reader::Reader;
+use crate::upstream::safety::Circumstances;
 use crate::upstream::targets::Targets;
 use crate::worker::settings::Settings;
 
@@ -34,7 +35,8 @@ pub(super) async fn report(dialer: &Arc<Dialer>, loaded: &Loaded) -> anyhow::Res
     let settings = Settings::build(loaded, &metrics, None)?;
     let relays = Relays::build(loaded, &metrics)?;
     let settings = settings.discovered(dialer).await;
-    let mut report = connectivity::check_connectivity(dialer, &settings, &relays, Duration::MAX).await;
+    let circumstances = Circumstances { has_different_key: false, now: dialer.clock.now() };
+    let mut report = connectivity::check_connectivity(dialer, &settings, &relays, circumstances, Duration::MAX).await;
     checker::check_all_now(dialer, &settings.targets).await;
     report.findings.extend(connectivity::sick_servers(&settings.targets));
     report.findings.extend(risk_of_cache_only(dialer, loaded, &settings.targets, &metrics).await);

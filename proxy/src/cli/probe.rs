@@ -13,7 +13,7 @@ use crate::clock::Clock;
 use crate::config::{HostPort, KeyExchange, TlsVersion, read_limited, server_name_of};
 use crate::tls::{self, Trust};
 use crate::upstream::connection::connect::Dialer;
-use crate::upstream::server::TargetTls;
+use crate::upstream::server::{TargetAddress, TargetTls};
 
 const LDAP_PORT: u16 = 389;
 const LDAPS_PORT: u16 = 636;
@@ -29,7 +29,8 @@ pub fn probe(arguments: &ProbeArgs) -> anyhow::Result<String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting")?;
     let read = runtime.block_on(async {
         let dialer = Dialer::new(Clock::start());
-        let reading = standalone::read_root(&dialer, &place, encryption, limit);
+        let reading =
+            standalone::read_root(&dialer, TargetAddress::of_host(&place.host, place.port), encryption, limit);
         match tokio::time::timeout(limit, reading).await {
             Ok(read) => read.map_err(|error| anyhow::anyhow!("{}", safe(&error.to_string()))),
             Err(_) => bail!("no answer within {} s", limit.as_secs()),

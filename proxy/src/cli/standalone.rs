@@ -6,7 +6,7 @@ use std::time::Duration;
 use rand::Rng as _;
 
 use crate::codec::search::Entry;
-use crate::config::{HostPort, UpstreamPolicy};
+use crate::config::UpstreamPolicy;
 use crate::metrics::Metrics;
 use crate::upstream::check::{self, CheckError};
 use crate::upstream::connection::connect::Dialer;
@@ -22,15 +22,20 @@ const NAME: &str = "probe";
 /// Reads the rootDSE anonymously, as the health check does. Returns `None` if the server hides it.
 pub(super) async fn read_root(
     dialer: &Dialer,
-    place: &HostPort,
+    endpoint: TargetAddress,
     tls: Option<TargetTls>,
     limit: Duration,
 ) -> Result<Option<Entry>, CheckError> {
-    let target = Arc::new(Target {
+    let mark = CheckMark::of_process(rand::rng().next_u64());
+    check::read_root(dialer, &target(endpoint, tls), &mark, limit).await
+}
+
+pub(super) fn target(endpoint: TargetAddress, tls: Option<TargetTls>) -> Arc<Target> {
+    Arc::new(Target {
         name: NAME.into(),
         upstream: NAME.into(),
         hash: UpstreamHash::of(NAME),
-        endpoint: TargetAddress::of_host(&place.host, place.port),
+        endpoint,
         tls,
         has_own_identity: false,
         own_identity: OwnIdentityProofs::default(),
@@ -38,7 +43,5 @@ pub(super) async fn read_root(
         answers: AnswerWatch::default(),
         metrics: Metrics::new(&[], &[NAME.to_owned()]).upstream(NAME),
         state: TargetState::new(&UpstreamPolicy::default()),
-    });
-    let mark = CheckMark::of_process(rand::rng().next_u64());
-    check::read_root(dialer, &target, &mark, limit).await
+    })
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bindproxy_core::cluster::members::{Member, State};
-use bindproxy_core::cluster::message::{MemberPhase, NodeId};
+use bindproxy_core::cluster::message::{KeyIds, MemberPhase, NodeId};
 use bindproxy_core::cluster::node::Node;
 use bindproxy_help_desk::api::{ClusterReport, MemberReport, MemberStanding, Mode};
 use bindproxy_status::MemberState;
@@ -14,11 +14,11 @@ pub(super) fn of(node: &Node, unlisted: &BTreeSet<NodeId>) -> ClusterReport {
         name: settings.cluster.clone(),
         node: settings.name.clone(),
         joined: node.phase() != MemberPhase::Joining,
-        members: node.members().map(|it| member(it, unlisted)).collect(),
+        members: node.members().map(|it| member(it, &settings.keys, unlisted)).collect(),
     }
 }
 
-fn member(member: &Member, unlisted: &BTreeSet<NodeId>) -> MemberReport {
+fn member(member: &Member, own_keys: &KeyIds, unlisted: &BTreeSet<NodeId>) -> MemberReport {
     MemberReport {
         name: member.name.clone(),
         state: match member.state() {
@@ -34,5 +34,6 @@ fn member(member: &Member, unlisted: &BTreeSet<NodeId>) -> MemberReport {
         entries: u64::from(member.entries),
         mode: Mode::Unknown,
         unlisted: unlisted.contains(&member.node),
+        different_key: member.has_different_key(own_keys),
     }
 }

@@ -81,6 +81,7 @@ mod tests {
     fn report(node: &str, others: &[(&str, MemberState)]) -> ClusterReport {
         let member = |&(name, state): &(&str, MemberState)| MemberReport {
             unlisted: false,
+            different_key: false,
             name: name.to_owned(),
             state,
             standing: MemberStanding::Joined,

@@ -9,7 +9,7 @@ use super::discovery;
 use super::reload::Reloader;
 use crate::metrics::Removal;
 use crate::upstream::check::checker;
-use crate::upstream::{removed_servers, unpooled_reads};
+use crate::upstream::{removed_servers, survey_rounds};
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
@@ -23,7 +23,10 @@ pub(super) fn start(shared: &Arc<Shared>, settings: &Arc<ArcSwap<Settings>>, rel
     let targets = move || current.load().targets.clone();
     let (gate, counting) = (shared.gate.clone(), shared.gate.clone());
     let tell = move |lockout| counting.set_lockout(lockout);
-    let discovering_policy = unpooled_reads::run(targets, shared.dialer.clone(), shared.metrics.clone(), tell);
+    let observing = shared.clone();
+    let circumstances = move || observing.circumstances();
+    let discovering_policy =
+        survey_rounds::run(targets, circumstances, shared.dialer.clone(), shared.metrics.clone(), tell);
     tokio::spawn(async move {
         // Join the cluster first. Another member may know that the reader account's password is wrong, and if each
         // new member tried it again, they could lock that account.

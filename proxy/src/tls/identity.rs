@@ -56,6 +56,11 @@ impl Identity {
         }
     }
 
+    /// Returns the chain in PEM format, with the key's own certificate first.
+    pub fn chain_pem(&self) -> String {
+        self.certified.cert.iter().map(super::to_pem).collect()
+    }
+
     /// Returns the time closest to `now_unix` at which the first certificate is valid, to check everything except the
     /// validity period.
     pub fn moment_of_validity(&self, now_unix: i64) -> UnixTime {

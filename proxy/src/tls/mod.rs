@@ -37,7 +37,7 @@ pub use file::{MaterialFile, Skipped, certificates, private_key};
 pub use identity::Identity;
 pub use key_exchange::ServerConfigs;
 pub use peer::{PEER_PROTOCOL, PeerError, PeerTls, check_peer_identity, peer_server_name, peer_tls};
-pub use presented::{Presented, Sha256Fingerprint, subject_and_issuer, to_pem};
+pub use presented::{Presented, Sha256Fingerprint, key_to_pem, needs_pin, subject_and_issuer, to_pem};
 pub use roots::{authorities, system_roots, system_store_files};
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::kx_group;

@@ -1,6 +1,6 @@
 //! The authorities that certificates are verified against.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustls::RootCertStore;
@@ -35,7 +35,11 @@ pub fn system_roots() -> Result<Arc<RootCertStore>, MaterialError> {
 pub fn system_store_files() -> Vec<PathBuf> {
     match std::env::var_os("SSL_CERT_FILE").filter(|file| !file.is_empty()) {
         Some(file) => vec![file.into()],
-        None => SYSTEM_FILES.map(PathBuf::from).into(),
+        None => {
+            let probed =
+                openssl_probe::probe().cert_file.filter(|file| !SYSTEM_FILES.iter().any(|it| file == Path::new(it)));
+            SYSTEM_FILES.map(PathBuf::from).into_iter().chain(probed).collect()
+        }
     }
 }
 

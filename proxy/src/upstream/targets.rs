@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bindproxy_core::account::safety::TtlRange;
 use bindproxy_core::account::{AccountId, Kind, Lockout};
+use bindproxy_core::store::VerdictRules;
 use bindproxy_core::time::ProcessTick;
 
 use super::discover::endpoints::{Endpoints, TargetError};
@@ -66,6 +67,8 @@ pub struct Targets {
     pub in_shadow: bool,
     /// How long failures are remembered.
     pub ttls: TtlRange,
+    /// What the responses to binds mean.
+    pub rules: VerdictRules,
 }
 
 impl Targets {
@@ -96,6 +99,7 @@ impl Targets {
             reader: Reader::build(loaded, metrics),
             lockout: config.lockout_policy.as_ref().map(Lockout::from),
             in_shadow: config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Shadow)),
+            rules: VerdictRules::new(&config.cache.verdicts),
             ttls: TtlRange {
                 first_ttl: config.cache.first_ttl_seconds.duration(),
                 ttl: config.cache.ttl_seconds.duration(),

@@ -41,6 +41,7 @@ use crate::tls::HandshakeScheduler;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::groups::Groups;
 use crate::upstream::pool::{Pool, ReclaimRequest};
+use crate::upstream::safety::Circumstances;
 
 /// Size of the read buffer in bytes. It also limits how much of an answer one pass forwards.
 pub const READ_BYTES: usize = 64 * 1024;
@@ -101,6 +102,12 @@ pub enum Order {
 }
 
 impl Shared {
+    pub(crate) fn circumstances(&self) -> Circumstances {
+        let has_different_key =
+            self.gate.cluster().is_some_and(|it| it.peers().iter().any(|peer| peer.has_different_key));
+        Circumstances { has_different_key, now: self.clock.now() }
+    }
+
     pub fn new(
         clock: Clock,
         cache: BindCache<Waiter>,

@@ -73,7 +73,7 @@ impl Safety {
     /// Returns the text for `check --connect`, which prints the remedy for a gap itself.
     pub fn in_check(self) -> String {
         match self {
-            Self::Unprotected { gap } if gap != UnprotectedReason::TooManyLogins => format!("{UNPROTECTED}: {gap}"),
+            Self::Unprotected { gap } if gap.fix_if_observed().is_none() => format!("{UNPROTECTED}: {gap}"),
             _ => self.to_string(),
         }
     }
@@ -128,11 +128,9 @@ impl fmt::Display for Safety {
                  would without bindproxy; set cache.mode: Enforce once the report shows that no correct password \
                  would be rejected",
             ),
-            Self::Unprotected { gap: gap @ UnprotectedReason::TooManyLogins } => {
-                write!(f, "{UNPROTECTED}: {gap}; find the account in the log and exempt it from the lockout policy")
-            }
             Self::Unprotected { gap } => {
-                write!(f, "{UNPROTECTED}: {gap}; `bindproxy check --connect` shows how to fix this")
+                let fix = gap.fix_if_observed().unwrap_or("`bindproxy check --connect` shows how to fix this");
+                write!(f, "{UNPROTECTED}: {gap}; {fix}")
             }
             Self::PolicyUnreadable => f.write_str(
                 "the directory does not show its lockout policy; set lockoutPolicy, or allow the service account to \

@@ -19,8 +19,39 @@ pub enum UnprotectedReason {
     TooManyLogins,
     #[error("a read-only domain controller does not show the failed binds that the writable ones count")]
     ReadOnlyController,
+    #[error("a subtree password policy masks an account's own policy in pwdPolicySubentry")]
+    MaskedPolicy,
+    #[error("several accounts have logged in whose entries the service account cannot see")]
+    InvisibleAccounts,
+    #[error("the directory rejects passwords with a response that matches no rule, so these failures are not cached")]
+    UnrecognizedRejection,
+    #[error("a cluster member has a different hashing key, so it shares no failures")]
+    DifferentKey,
     /// Unknown reasons of later versions are read as this one.
     #[error("the state of an account cannot be read")]
     #[serde(other)]
     Unreadable,
+}
+
+impl UnprotectedReason {
+    /// Returns the fix for a gap that only a running proxy observes. `check --connect` prints the fix for the others.
+    pub(crate) fn fix_if_observed(self) -> Option<&'static str> {
+        match self {
+            Self::TooManyLogins => Some("find the account in the log and exempt it from the lockout policy"),
+            Self::InvisibleAccounts => Some(
+                "`bindproxy status` lists them; let the service account read them, or exclude them with \
+                 directory.baseDNs",
+            ),
+            Self::UnrecognizedRejection => Some("`bindproxy status` shows the rule to add to cache.verdicts.rules"),
+            Self::DifferentKey => Some("`bindproxy status` names the member; give all members the same cache.keyFile"),
+            Self::HiddenCounter
+            | Self::HiddenPolicy
+            | Self::HiddenLock
+            | Self::HiddenChange
+            | Self::OtherDomains
+            | Self::ReadOnlyController
+            | Self::MaskedPolicy
+            | Self::Unreadable => None,
+        }
+    }
 }

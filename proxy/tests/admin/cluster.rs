@@ -155,6 +155,7 @@ impl Peers for Others {
     fn report(&self) -> Option<ClusterReport> {
         let members = self.members.iter().map(|(name, manner, member)| MemberReport {
             unlisted: false,
+            different_key: false,
             name: (*name).to_owned(),
             state: if *manner == Manner::Gone { MemberState::Suspect } else { MemberState::Alive },
             standing: MemberStanding::Joined,

@@ -57,6 +57,8 @@ impl AdminApi for BindCache {
         StatusReport {
             soft_lockout_limits: Vec::new(),
             warnings: Vec::new(),
+            notes: Vec::new(),
+            lockout: None,
             version: "0.1.0".to_owned(),
             config_hash: "abc123".to_owned(),
             config_error: Some("cache.ttlSeconds: too long".to_owned()),

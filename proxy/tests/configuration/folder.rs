@@ -142,7 +142,7 @@ cache:
     - {code: 53, action: CacheShort}
   requestPasswordPolicy: Never
   rejectUnauthenticated: true
-directory: {bindDN: "cn=bindproxy,dc=corp,dc=example", passwordFile: directory.password, baseDNs: ["dc=corp,dc=example"], checkSeconds: 2}
+directory: {bindDN: "cn=bindproxy,dc=corp,dc=example", passwordFile: directory.password, baseDNs: ["dc=corp,dc=example"], checkSeconds: 2, passThroughAuthentication: true}
 lockoutPolicy: {maxFailures: 5, windowSeconds: 1800, lockoutSeconds: 0}
 softLockout: {reserve: 2, extraGuesses: 10}
 spraying: {mode: Refuse, names: 20, windowSeconds: 3600}

@@ -26,8 +26,7 @@ fn init_followed_by_run_protects_accounts() {
     }
     let init = Init::default();
     let url = directory.ldaps().url();
-    let report =
-        init.succeed(&[vec![url.clone(), init.offered_pin(&url)], init.account(reader, READER_PASSWORD)].concat());
+    let report = init.succeed(&[vec![url.clone(), init.pin(&url)], init.account(reader, READER_PASSWORD)].concat());
     assert!(!report.contains("not recognized") && report.contains(&format!("readable by {reader}")), "{report}");
     // Other tests can delay Samba, which serves one client at a time.
     init.folder.write("bindproxy.yaml", format!("{}\nupstreamPolicy: {{{PATIENT}}}\n", init.read("bindproxy.yaml")));

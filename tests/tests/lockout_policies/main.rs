@@ -5,6 +5,7 @@
 
 mod directory_server_389;
 mod first_read;
+mod layouts;
 mod openldap;
 mod samba;
 

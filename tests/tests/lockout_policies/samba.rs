@@ -15,7 +15,7 @@ use crate::{PASSWORD, PATIENT, SOFT_LOCKOUT, TURN_AT_SAMBA};
 
 const HOUR: &str = "-36000000000";
 
-fn with_threshold(threshold: &str) -> (&'static Samba, MutexGuard<'static, ()>) {
+pub(crate) fn with_threshold(threshold: &str) -> (&'static Samba, MutexGuard<'static, ()>) {
     let samba = Samba::shared();
     let turn = TURN_AT_SAMBA.lock();
     front::replace(&mut samba.admin(), DOMAIN, &[("lockoutThreshold", threshold), ("lockOutObservationWindow", HOUR)]);
@@ -23,7 +23,7 @@ fn with_threshold(threshold: &str) -> (&'static Samba, MutexGuard<'static, ()>) 
 }
 
 /// Deletes an entry that other tests must not find.
-struct Added(&'static Samba, String);
+pub(crate) struct Added(&'static Samba, String);
 
 impl Drop for Added {
     fn drop(&mut self) {
@@ -31,12 +31,9 @@ impl Drop for Added {
     }
 }
 
-#[test]
-fn a_fine_grained_policy_is_kept_or_said_to_be_hidden() {
-    let (samba, _turn) = with_threshold("0");
-    let (reader, dn) = (samba.add_user("pso-reader", PASSWORD), samba.add_user("under-pso", "right"));
-    let policy = Added(samba, format!("CN=five,CN=Password Settings Container,CN=System,{DOMAIN}"));
-    let settings = [
+pub(crate) fn add_fine_grained_policy(samba: &'static Samba, threshold: &str, accounts: &[String]) -> Added {
+    let policy = Added(samba, format!("CN=fine-grained,CN=Password Settings Container,CN=System,{DOMAIN}"));
+    let mut settings = vec![
         ("objectClass", "msDS-PasswordSettings"),
         ("msDS-PasswordSettingsPrecedence", "1"),
         ("msDS-PasswordReversibleEncryptionEnabled", "FALSE"),
@@ -45,12 +42,20 @@ fn a_fine_grained_policy_is_kept_or_said_to_be_hidden() {
         ("msDS-MinimumPasswordLength", "1"),
         ("msDS-MinimumPasswordAge", "0"),
         ("msDS-MaximumPasswordAge", "-9223372036854775808"),
-        ("msDS-LockoutThreshold", "5"),
+        ("msDS-LockoutThreshold", threshold),
         ("msDS-LockoutObservationWindow", HOUR),
         ("msDS-LockoutDuration", HOUR),
-        ("msDS-PSOAppliesTo", &dn),
     ];
+    settings.extend(accounts.iter().map(|dn| ("msDS-PSOAppliesTo", dn.as_str())));
     front::add(&mut samba.admin(), &policy.1, &settings);
+    policy
+}
+
+#[test]
+fn a_fine_grained_policy_is_kept_or_said_to_be_hidden() {
+    let (samba, _turn) = with_threshold("0");
+    let (reader, dn) = (samba.add_user("pso-reader", PASSWORD), samba.add_user("under-pso", "right"));
+    let _policy = add_fine_grained_policy(samba, "5", std::slice::from_ref(&dn));
 
     let ordinary = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     assert_eq!(ordinary.safety()["gap"], "HiddenPolicy");

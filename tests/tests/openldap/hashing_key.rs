@@ -1,11 +1,12 @@
-//! Failures that were remembered under the previous hashing key end as all others do.
+//! Failures that were remembered under the previous hashing key end as all others do, and different keys are reported.
 
 use std::thread::sleep;
 use std::time::Duration;
 
+use bindproxy_tests::cluster::Cluster;
 use bindproxy_tests::free_ipa::time_after;
 use bindproxy_tests::lab::credentials::new_hash_key;
-use bindproxy_tests::proxy::{Configuration, PATIENT};
+use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
 use bindproxy_tests::request::Change;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
@@ -49,4 +50,30 @@ fn a_password_that_is_set_during_a_rotation_gets_in_although_it_had_failed() {
 #[test]
 fn a_password_that_is_set_during_a_rotation_gets_through_the_soft_lockout_although_it_had_failed() {
     a_password_that_had_failed_gets_in_once_it_is_set(|configuration| configuration.section("softLockout", ""));
+}
+
+#[test]
+fn members_without_a_common_key_are_not_safe_but_a_rotation_is() {
+    let (slapd, files) = (Slapd::start(&Settings::default()), Scratch::new("different-keys"));
+    slapd.add_user("alice", "right");
+    let cluster = Cluster::new(files.path(), "corp", 2);
+    let other_key = files.write("other.key", new_hash_key());
+    let configuration = |member: &_, cache: &str| {
+        Configuration::in_front_of(&slapd.endpoint()).section("directory", "").member(member, cache)
+    };
+    let mut stranger = cluster.member(1);
+    let common_key = std::mem::replace(&mut stranger.hash_key_file, other_key);
+    let members = [configuration(&cluster.member(0), "").start(), configuration(&stranger, "").start()];
+    let status = |member: &Proxy| member.get("/api/v1/status").unwrap().1;
+    for member in &members {
+        member.wait_for_gauge("bindproxy_lockout_at_risk", &[], 1.0);
+        member.wait_for_metric("bindproxy_cluster_rejected_total", &[("reason", "key")], 2.0);
+        assert!(status(member).contains("their hashing keys differ") && status(member).contains("DifferentKey"));
+        assert_eq!(member.log().matches("their hashing keys differ").count(), 1);
+    }
+    members[1].reconfigure(&configuration(&stranger, &format!("previousKeyFile: {common_key:?}")));
+    for member in &members {
+        member.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
+        assert!(!status(member).contains("hashing keys differ"));
+    }
 }

@@ -1,8 +1,9 @@
 //! `bindproxy init`: its results, and its answers to bad input.
 
-use std::fs;
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::process::Command;
+use std::{fs, io, thread};
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
 use bindproxy_tests::certificates::Authority;
@@ -10,8 +11,8 @@ use bindproxy_tests::init::{Init, server};
 use bindproxy_tests::ldap::Security;
 use bindproxy_tests::odd_certificates::{SELF_SIGNED, with_certificate};
 use bindproxy_tests::process::Process;
-use bindproxy_tests::proxy::binary;
-use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::proxy::{binary, with_file};
+use bindproxy_tests::slapd::{PEOPLE, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{front, ports, process};
@@ -308,4 +309,114 @@ fn for_sidecars_it_writes_the_mode_and_names_the_label() {
     let spec = &yaml(&init, "wiki.yaml")["spec"];
     assert_eq!((&spec["mode"], spec.get("replicas")), (&json!("Sidecar"), None));
     assert!(report.contains("bindproxy.io/sidecar: wiki") && !report.contains("in cleartext"), "{report}");
+}
+
+#[test]
+fn every_address_of_a_hostname_is_verified_and_pinned() {
+    let [mut first, mut second] = [(); 2].map(|()| start(&Settings::default()).0);
+    let init = Init::default();
+    assert!(!init.fail(FAULT, &[first.ldaps().url()]).contains("--pin-sha256"), "a CA file works here");
+    with_certificate(&mut first, SELF_SIGNED);
+    with_certificate(&mut second, SELF_SIGNED);
+    let port = ports::free_address().port();
+    let addresses = [&first, &second].map(|slapd| {
+        let address = ports::free_loopback(&[port]);
+        forward((address, port).into(), slapd.ldaps().socket_address());
+        format!("{address} ldap.corp.example\n")
+    });
+    let hosts = init.inputs.write("hosts", addresses.concat());
+    let run = |arguments: &[String]| {
+        let mut command = with_file(&init.command(arguments), &hosts, "/etc/hosts");
+        let (status, output) = process::outcome(command.current_dir(init.folder.path()));
+        (status.success(), output)
+    };
+    let mut arguments = vec![format!("ldaps://ldap.corp.example:{port}")];
+    let (_, error) = run(&arguments);
+    let pins: Vec<String> =
+        error.lines().filter_map(|it| Some(it.strip_prefix("  --pin-sha256 ")?.to_owned())).collect();
+    assert!(pins.len() == 2 && error.contains("all logins fail when the certificate is renewed"), "{error}");
+    for (pin, expected) in pins.iter().zip([false, true]) {
+        arguments.push(format!("--pin-sha256={pin}"));
+        let (has_succeeded, output) = run(&arguments);
+        assert_eq!(has_succeeded, expected, "{output}");
+    }
+    assert_eq!(init.read("ldap.pem").matches("BEGIN CERTIFICATE").count(), 2);
+}
+
+/// Copies the bytes of each connection to `target` and back, until the process ends.
+fn forward(address: SocketAddr, target: SocketAddr) {
+    let listener = TcpListener::bind(address).unwrap();
+    thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let Ok(server) = TcpStream::connect(target) else { continue };
+            for (mut from, mut to) in [(client.try_clone().unwrap(), server.try_clone().unwrap()), (server, client)] {
+                thread::spawn(move || drop((io::copy(&mut from, &mut to), to.shutdown(Shutdown::Both))));
+            }
+        }
+    });
+}
+
+#[test]
+fn a_base_dn_that_does_not_exist_is_an_error() {
+    let (slapd, _) = start(&Settings::default());
+    for base in ["ou=peple,dc=example,dc=org", "dc=example,dc=com"] {
+        let bases = options(&["--base-dn", PEOPLE, "--base-dn", base]);
+        let error = Init::default().fail(BAD_INPUT, &[server(&slapd.ldaps()), bases].concat());
+        assert!(error.contains(&format!("--base-dn \"{base}\" does not exist")), "{error}");
+    }
+}
+
+#[test]
+fn a_server_that_is_closed_to_anonymous_clients_needs_a_service_account() {
+    let global = "access to * by users read by * auth";
+    let (slapd, _) = start(&Settings { global, access: vec!["to * by users read".to_owned()], ..Settings::default() });
+    let report = Init::default().succeed(&server(&slapd.ldaps()));
+    assert!(report.contains("create a service account") && report.contains("--bind-dn"), "{report}");
+}
+
+#[test]
+fn the_printed_access_rule_works_for_a_dn_with_an_escaped_comma() {
+    let closed = "to * by self read by * auth".to_owned();
+    let with_rules = |access| Settings { access, global: "access to * by * read", ..Settings::default() };
+    let (mut slapd, _) = start(&with_rules(vec![closed.clone()]));
+    let reader = format!(r"cn=Proxy\, Inc. (LDAP),{PEOPLE}");
+    front::add(&mut slapd.admin(), &reader, &[("objectClass", "person"), ("sn", "proxy"), ("userPassword", PASSWORD)]);
+    let init = Init::default();
+    let report = init.succeed(&[server(&slapd.ldaps()), init.account(&reader, PASSWORD)].concat());
+    let rule = report.lines().find_map(|line| line.find("to attrs=").map(|start| &line[start..])).expect(&report);
+    assert!(!rule.contains('\\'), "olcAccess and slapd.conf treat backslashes differently: {rule}");
+    slapd.reconfigure(&with_rules(vec![rule.to_owned(), closed]));
+    let check = init.ask(&["check", "--connect"]);
+    assert!(check.contains("their state can be read"), "{check}");
+}
+
+#[test]
+fn for_kubernetes_it_converts_der_and_pfx_files_to_pem() {
+    let slapd = Slapd::shared();
+    let identity = slapd.authority().server("init-converted", &[]);
+    let (certificate, key) = (identity.certificate_file.display(), identity.key_file.display());
+    for (script, files) in [
+        (
+            format!(
+                "openssl x509 -in {certificate} -outform DER -out server.crt; openssl pkey -in {key} -outform DER -out server.key"
+            ),
+            ["server.crt", "server.key"],
+        ),
+        (
+            format!("openssl pkcs12 -export -in {certificate} -inkey {key} -passout pass: -out both.pfx"),
+            ["both.pfx"; 2],
+        ),
+    ] {
+        let init = Init::default();
+        let shell =
+            |script: &str| process::run(Command::new("sh").current_dir(init.folder.path()).args(["-ec", script]));
+        shell(&script);
+        let more = options(&["--kubernetes=corp", "--certificate-file", files[0], "--key-file", files[1]]);
+        let report = init.succeed(&[server(&slapd.ldaps()), more].concat());
+        assert!(report.contains("--cert=corp-tls.crt --key=corp-tls.key"), "{report}");
+        assert_eq!(
+            shell("openssl x509 -inform PEM -in corp-tls.crt -noout -pubkey"),
+            shell("openssl pkey -inform PEM -in corp-tls.key -pubout")
+        );
+    }
 }

@@ -63,6 +63,7 @@ mod state_file;
 mod stopped_source_reports;
 mod transaction;
 mod transparent;
+mod unlocking;
 mod versions;
 
 use std::sync::OnceLock;

@@ -369,7 +369,7 @@ fn cache_config(from: &crd::Cache, files: &Files) -> Result<config::Cache, TryFr
 }
 
 fn directory_config(from: &crd::Directory) -> Result<config::Directory, TryFromIntError> {
-    let crd::Directory { credentials_secret_ref, base_dns, people, check_seconds } = from;
+    let crd::Directory { credentials_secret_ref, base_dns, people, check_seconds, pass_through_authentication } = from;
     let crd::People { filter, name_attributes, display_name_attribute } = people;
     let (bind_dn_file, password_file) = credentials_secret_ref.as_ref().map(|_| directory_credentials()).unzip();
     Ok(config::Directory {
@@ -383,6 +383,7 @@ fn directory_config(from: &crd::Directory) -> Result<config::Directory, TryFromI
             display_name_attribute: display_name_attribute.clone(),
         },
         check_seconds: seconds(*check_seconds)?,
+        pass_through_authentication: *pass_through_authentication,
     })
 }
 

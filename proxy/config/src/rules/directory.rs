@@ -8,7 +8,15 @@ use crate::tree::element;
 use crate::{Config, Coordination, Directory, People, SoftLockout};
 
 pub(super) fn check(directory: &Directory, report: &mut Report) {
-    let Directory { bind_dn, bind_dn_file, password_file, base_dns, people, check_seconds: _ } = directory;
+    let Directory {
+        bind_dn,
+        bind_dn_file,
+        password_file,
+        base_dns,
+        people,
+        check_seconds: _,
+        pass_through_authentication: _,
+    } = directory;
     let account = match (bind_dn, bind_dn_file) {
         (Some(_), Some(_)) => {
             let remedy = "keep one of them";

@@ -108,6 +108,20 @@ pub fn repeated(remembered: &RememberedFailure, current_version: CurrentVersion)
     }
 }
 
+/// Returns the time since the last password change, if a failure from before it may be tried again although no version
+/// was stored with it, as after a slow read.
+///
+/// That password may be an old one, so its failure must leave an attempt for the user. The change counts from the end
+/// of its second. Otherwise, a reset in the same second as the failure would look older than the failure.
+pub(crate) fn age_of_reset(state: &AccountState) -> Option<Duration> {
+    let rounding = if state.directory.dates_changes_by_the_second() { TIMESTAMP_ROUNDING } else { Duration::ZERO };
+    let changed = state.changed.time()?.after(rounding);
+    let failures = state.failures? + state.doubtful_failures;
+    let has_room = state.policy.limits().is_none_or(|policy| failures + 1 < policy.max_failures);
+    (state.shows_changes() && has_room && !state.lock.is_in_force() && changed <= state.read_at)
+        .then(|| state.read_at.since(changed))
+}
+
 /// For how long to remember the password of a bind that was answered with a 49 that gives no reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retention {
@@ -341,7 +355,9 @@ pub(crate) mod tests {
             doubtful_failures: 0,
             failures_began: None,
             is_edited_since_failure: false,
+            passes_through: false,
             expired_password: None,
+            lock_end: crate::account::LockEnd::Known,
             lock,
             status: AccountStatus::Usable,
             directory,

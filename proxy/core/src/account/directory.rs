@@ -11,12 +11,25 @@ use super::kind::Kind;
 use super::lockout::{Lockout, LockoutPolicy};
 use super::policy::{self, Policies};
 use super::state::Unreadable;
+use super::time::DirectoryTime;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Directory {
     pub kind: Kind,
     /// The entries below which password policies and names that are no DN are searched.
     pub base_dns: Vec<String>,
+    /// True if `directory.baseDNs` names them.
+    pub has_configured_bases: bool,
+    pub naming_contexts: Vec<String>,
+    /// The base DNs that show no account, although another one does. They are either empty or hidden.
+    pub bases_without_accounts: Vec<String>,
+    /// The subtrees whose policy masks those of their accounts.
+    pub masking_subtrees: Vec<String>,
+    /// When the service account stops working.
+    pub own_expiry: Option<Expiry>,
+    /// `directory.passThroughAuthentication`.
+    pub passes_through: bool,
+    pub is_global_catalog: bool,
     /// The domain of an Active Directory.
     pub domain: Domain,
     /// The strictest of all policies that the policy discovery has found. `None` if none is configured or readable.
@@ -39,6 +52,13 @@ pub struct Directory {
     pub tracks_passwords: bool,
     /// The lead of the directory's clock over this host's. `None` if the directory does not tell its time.
     pub clock_lead: Option<ClockLead>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Expiry {
+    pub at: DirectoryTime,
+    /// False if the account itself expires.
+    pub is_of_password: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -75,6 +95,13 @@ impl Directory {
         Self {
             kind,
             base_dns: Vec::new(),
+            has_configured_bases: false,
+            naming_contexts: Vec::new(),
+            bases_without_accounts: Vec::new(),
+            masking_subtrees: Vec::new(),
+            own_expiry: None,
+            passes_through: false,
+            is_global_catalog: false,
             domain: Domain::default(),
             lockout: configured,
             policies: Policies { configured, ..Policies::default() },
@@ -91,6 +118,21 @@ impl Directory {
 
     pub fn has_hidden_policy(&self) -> bool {
         self.gaps.contains(&UnprotectedReason::HiddenPolicy)
+    }
+
+    /// Returns true if a policy may apply that could not be read.
+    pub fn has_unknown_policy(&self) -> bool {
+        self.has_hidden_policy() || !self.policies.covers_default_policy()
+    }
+
+    /// Returns the strictest policy, unless that would claim that no account is locked although a policy is unknown.
+    pub fn known_lockout(&self) -> Option<Lockout> {
+        self.lockout.filter(|lockout| *lockout != Lockout::Never || !self.has_unknown_policy())
+    }
+
+    /// Returns true if entries show every password change and every failure, so that no TTL has to end a cached failure.
+    pub fn is_tracked(&self) -> bool {
+        self.readable.is_ok() && !self.is_read_only() && !self.passes_through
     }
 
     /// Returns true for a read-only domain controller.

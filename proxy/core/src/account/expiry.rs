@@ -36,6 +36,15 @@ impl ExpiryPolicy {
     }
 }
 
+/// Returns the earliest time at which the password can expire, if it expires under every policy that may apply.
+pub(super) fn certain_end(entry: &Entry, policies: &[ExpiryPolicy]) -> Option<DirectoryTime> {
+    let changed = entry.text("pwdChangedTime").and_then(DirectoryTime::from_generalized)?;
+    let named = entry.text("pwdPolicySubentry");
+    let possible = policies.iter().filter(|policy| named.is_none_or(|dn| policy.is_named(dn)));
+    let ages: Vec<Duration> = possible.map(|policy| policy.max_age).collect::<Option<_>>()?;
+    Some(changed.after(ages.into_iter().min()?))
+}
+
 /// Decides by the policy that the entry names. The default policy is named only in `cn=config`, so for an entry that
 /// names none, all policies have to agree.
 pub(super) fn status(entry: &Entry, policies: &[ExpiryPolicy], now: DirectoryTime) -> AccountStatus {

@@ -1,5 +1,6 @@
 //! The access rules that let an account read the state of the others, ready to be copied.
 
+use bindproxy_codec::name::FoldedName;
 use bindproxy_codec::search::Filter;
 use bindproxy_config::{People, StatusPageLogin};
 
@@ -72,13 +73,19 @@ pub fn advice(kind: Kind, grantee: &Grantee) -> String {
     let reader = &grantee.name;
     let rule = rule(kind, grantee);
     let of_people = grantee.attributes(kind, Vec::new()).join(", ");
+    let first = if reader.is_empty() {
+        "create a service account, and set directory.bindDN and directory.passwordFile; alternatively, to allow \
+         anonymous reads, "
+    } else {
+        ""
+    };
     match kind {
-        Kind::OpenLdap => {
-            format!("load the ppolicy overlay, and put this rule before the database's other rules (olcAccess): {rule}")
-        }
-        Kind::DirectoryServer389 => format!("add this to the entry above the accounts: aci: {rule}"),
+        Kind::OpenLdap => format!(
+            "{first}load the ppolicy overlay, and put this rule before the database's other rules (olcAccess): {rule}"
+        ),
+        Kind::DirectoryServer389 => format!("{first}add this to the entry above the accounts: aci: {rule}"),
         Kind::OpenDj => format!(
-            "with thousands of accounts, {OPENDJ_LIMITS}; to show the accounts, add this to their suffix: aci: {rule}"
+            "{first}with thousands of accounts, {OPENDJ_LIMITS}; to show the accounts, add this to their suffix: aci: {rule}"
         ),
         Kind::FreeIpa if reader.is_empty() => format!("FreeIPA {NEEDS_LOGIN}"),
         Kind::ActiveDirectory if reader.is_empty() => format!("Active Directory {NEEDS_LOGIN}"),
@@ -137,7 +144,11 @@ pub fn rule(kind: Kind, grantee: &Grantee) -> String {
     let reader = &grantee.name;
     match kind {
         Kind::OpenLdap => {
-            let who = if reader.is_empty() { "anonymous".to_owned() } else { format!("dn.exact=\"{reader}\"") };
+            let who = match reader {
+                _ if reader.is_empty() => "anonymous".to_owned(),
+                _ if reader.contains('\\') => format!("dn.regex=\"^{}$\"", normalized_pattern(reader)),
+                _ => format!("dn.exact=\"{reader}\""),
+            };
             let attributes = grantee.attributes(kind, OPENLDAP_ATTRIBUTES.split(',').collect());
             format!("to attrs={} by {who} read by * break", attributes.join(","))
         }
@@ -164,4 +175,25 @@ pub fn rule(kind: Kind, grantee: &Grantee) -> String {
             aci(&grantee.attributes(kind, state), reader)
         }
     }
+}
+
+/// Returns a pattern without backslashes for the DN as slapd normalizes it. `slapd.conf` removes one level of
+/// backslashes and `olcAccess` does not, so no spelling with a backslash works in both.
+fn normalized_pattern(dn: &str) -> String {
+    const PUNCTUATION: &str = "[^[:alnum:]]";
+    let folded = String::from_utf8_lossy(FoldedName::new(dn.as_bytes()).as_bytes()).into_owned();
+    let mut pattern = String::new();
+    let mut is_in_value = false;
+    for character in folded.chars() {
+        match character {
+            '=' | '"' | '<' | '>' | ';' if is_in_value => {
+                pattern += &format!("{PUNCTUATION}{:02x}", u32::from(character));
+            }
+            '\\' | '^' | '$' => pattern += PUNCTUATION,
+            '.' | '*' | '+' | '?' | '(' | ')' | '|' | '{' | '}' | '[' => pattern.extend(['[', character, ']']),
+            _ => pattern.push(character),
+        }
+        is_in_value = character == '=' || (is_in_value && !matches!(character, ',' | '+'));
+    }
+    pattern
 }

@@ -199,6 +199,38 @@ impl Kind {
         }
     }
 
+    /// Returns true if any naming context may hold accounts. The others keep only their own data beside the default one.
+    pub(crate) fn has_independent_suffixes(self) -> bool {
+        match self {
+            Self::OpenLdap | Self::DirectoryServer389 | Self::OpenDj => true,
+            Self::FreeIpa | Self::ActiveDirectory => false,
+        }
+    }
+
+    /// Returns true if a class of service gives the accounts of a subtree their policy.
+    pub(crate) fn has_subtree_policies(self) -> bool {
+        match self {
+            Self::DirectoryServer389 => true,
+            Self::OpenLdap | Self::FreeIpa | Self::ActiveDirectory | Self::OpenDj => false,
+        }
+    }
+
+    /// Returns true if ports 3268 and 3269 serve a partial copy without the state of accounts.
+    pub fn has_global_catalog(self) -> bool {
+        match self {
+            Self::ActiveDirectory => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa | Self::OpenDj => false,
+        }
+    }
+
+    /// Returns true if an entry can date its last password change, although another service now checks its password.
+    pub fn may_hide_pass_through(self) -> bool {
+        match self {
+            Self::OpenLdap => true,
+            Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory | Self::OpenDj => false,
+        }
+    }
+
     /// Returns true if a filter can tell an absent attribute from a hidden one (see [`super::visible_entry`]).
     pub fn can_prove_absence(self) -> bool {
         match self {

@@ -6,6 +6,7 @@
 //! says what follows for a bind. All searches run as the *reader account*, `directory.bindDN`.
 
 mod active_directory;
+pub mod assessment;
 mod clock;
 pub mod controller;
 pub mod decide;
@@ -16,12 +17,15 @@ mod free_ipa;
 pub mod grace;
 pub mod grant;
 pub mod guess_rate;
+pub mod invisible;
 mod kind;
+pub mod local_policies;
 pub mod lockout;
 mod login_name;
 pub mod lookup;
 mod opendj;
 mod openldap;
+pub mod own_expiry;
 pub mod people;
 pub mod policy;
 pub mod policy_discovery;
@@ -29,6 +33,7 @@ mod ppolicy;
 pub mod read;
 pub mod safety;
 pub mod state;
+pub mod suffixes;
 pub mod system_accounts;
 pub mod time;
 pub mod visible_entry;
@@ -38,6 +43,6 @@ pub use directory::Directory;
 pub use kind::Kind;
 pub use lockout::{AccountPolicy, Lockout, LockoutPolicy, TIMESTAMP_ROUNDING};
 pub use state::{
-    AccountId, AccountState, AccountStatus, Lock, PasswordChange, PasswordVersion, UnknownStatus, Unreadable,
+    AccountId, AccountState, AccountStatus, Lock, LockEnd, PasswordChange, PasswordVersion, UnknownStatus, Unreadable,
 };
 pub use time::DirectoryTime;

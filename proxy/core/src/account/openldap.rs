@@ -7,7 +7,7 @@ use bindproxy_codec::search::Entry;
 use super::directory::Directory;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
 use super::policy::{AppliedPolicy, PasswordPolicy};
-use super::state::{AccountStatus, EntryFacts, Lock, Unreadable};
+use super::state::{AccountStatus, EntryFacts, Lock, LockEnd, Unreadable};
 use super::time::DirectoryTime;
 use super::visible_entry::VisibleEntry;
 use super::{expiry, ppolicy};
@@ -67,6 +67,27 @@ fn lock(visible: VisibleEntry<'_>, lock_time: Option<Duration>, now: DirectoryTi
         (Some(since), Some(lock_time)) if since.after(lock_time) <= now => Lock::Over,
         (Some(since), Some(lock_time)) => Lock::Until(since.after(lock_time)),
         (None, _) | (_, None) => Lock::Permanent,
+    }
+}
+
+/// slapd stores only the start of a lockout, and an entry does not name the default policy.
+pub(super) fn lock_end(
+    visible: VisibleEntry<'_>,
+    policy: AppliedPolicy,
+    directory: &Directory,
+    now: DirectoryTime,
+) -> LockEnd {
+    let policies = &directory.policies;
+    let is_ambiguous = policy.read.is_none() && policies.configured.is_none();
+    let Some(since) = visible.time("pwdAccountLockedTime").filter(|_| is_ambiguous) else { return LockEnd::Known };
+    let locking = policies.named.values().flatten().filter(|it| it.lockout != Lockout::Never);
+    let durations: Vec<Option<Duration>> = locking.map(|it| it.lock_time).collect();
+    if durations.windows(2).all(|pair| pair[0] == pair[1]) {
+        LockEnd::Known
+    } else if durations.iter().flatten().any(|duration| since.after(*duration) <= now) {
+        LockEnd::MayBeOver
+    } else {
+        LockEnd::Unknown
     }
 }
 

@@ -93,6 +93,11 @@ impl Policies {
         self.named.contains_key(&folded(dn))
     }
 
+    /// Returns the folded DNs of all policies that were found.
+    pub(super) fn dns(&self) -> impl Iterator<Item = String> {
+        self.named.keys().map(|dn| String::from_utf8_lossy(dn).into_owned())
+    }
+
     /// Returns true if accounts that name no policy are known to lock no sooner than the strictest one says.
     pub fn covers_default_policy(&self) -> bool {
         self.configured.is_some() || self.default_policy != DefaultPolicy::Unread

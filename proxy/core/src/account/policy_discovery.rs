@@ -57,6 +57,7 @@ pub struct Configured {
     pub lockout: Option<Lockout>,
     /// True if `lockout` stands for the policies that cannot be read.
     pub covers_hidden: bool,
+    pub passes_through: bool,
 }
 
 /// A question to the directory about itself.
@@ -92,6 +93,9 @@ pub fn begin(root: &Entry, configured: &Configured, answered_at: DirectoryTime) 
     let kind = kind(root)?;
     let mut directory = Directory {
         base_dns: if configured.base_dns.is_empty() { suffixes(root) } else { configured.base_dns.clone() },
+        has_configured_bases: !configured.base_dns.is_empty(),
+        naming_contexts: naming_contexts(root).collect(),
+        passes_through: configured.passes_through,
         domain: Domain {
             dns: root.text("defaultNamingContext").map(dns_name).unwrap_or_default(),
             is_samba: root.text("vendorName").is_some_and(|vendor| vendor.starts_with("Samba")),
@@ -366,13 +370,17 @@ pub fn update_strictest_policy(directory: &mut Directory) {
 
 /// Returns the searches for some accounts, to find out what can be read of them.
 pub fn samples(directory: &Directory, size: u32) -> Vec<Search> {
+    samples_below(&directory.base_dns, directory, size)
+}
+
+pub fn samples_below(bases: &[String], directory: &Directory, size: u32) -> Vec<Search> {
     let accounts = read::usual_accounts(directory.kind);
     let filter = match directory.kind {
         Kind::OpenLdap | Kind::DirectoryServer389 | Kind::OpenDj => accounts,
         Kind::FreeIpa => Filter::all([Filter::equals("objectClass", free_ipa::PRINCIPAL), accounts]),
         Kind::ActiveDirectory => normal_user(),
     };
-    below(&directory.base_dns, &filter, &read::attributes(directory.kind), size)
+    below(bases, &filter, &read::attributes(directory.kind), size)
 }
 
 fn normal_user() -> Filter {

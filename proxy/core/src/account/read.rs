@@ -8,7 +8,7 @@ use super::kind::Kind;
 use super::lockout::AccountPolicy;
 use super::policy::{self, AppliedPolicy, PasswordPolicy, PolicyReference};
 use super::state::{
-    AccountId, AccountState, AccountStatus, EntryFacts, Lock, PasswordChange, PasswordVersion, UnknownStatus,
+    AccountId, AccountState, AccountStatus, EntryFacts, Lock, LockEnd, PasswordChange, PasswordVersion, UnknownStatus,
     Unreadable,
 };
 use super::time::DirectoryTime;
@@ -213,7 +213,14 @@ pub fn reading(visible: VisibleEntry<'_>, directory: &Directory, now: DirectoryT
         last_failure,
         failures_began,
         is_edited_since_failure,
+        passes_through: directory.passes_through,
         lock,
+        lock_end: match kind {
+            Kind::OpenLdap if lock.is_in_force() => openldap::lock_end(visible, policy, directory, now),
+            Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory | Kind::OpenDj => {
+                LockEnd::Known
+            }
+        },
         status: gap.filter(|_| is_unsure).map_or(status, |gap| AccountStatus::Unsure(UnknownStatus::Gap(gap))),
         expired_password,
         policy: policy.enforced,

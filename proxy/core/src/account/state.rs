@@ -18,6 +18,9 @@ pub enum Unreadable {
     /// All of them are outside its naming contexts, so no access rule would help.
     #[error("the DNs in directory.baseDNs do not exist in this directory")]
     NoBase,
+    /// 389 DS shows its disabled sample account to everybody, whatever the rules for real accounts are.
+    #[error("the directory shows only disabled accounts")]
+    OnlyDisabled,
     /// The reader account has no right to this attribute.
     #[error("the directory does not show {0}")]
     Hidden(&'static str),
@@ -64,7 +67,10 @@ pub struct AccountState {
     /// True if somebody has written to the entry since its last failure, at a directory that has no flag for a disabled
     /// account. The refusal may have come from an access rule that no longer applies.
     pub is_edited_since_failure: bool,
+    /// True if another service checks the password, so that the entry shows neither its changes nor its lockouts.
+    pub passes_through: bool,
     pub lock: Lock,
+    pub lock_end: LockEnd,
     pub status: AccountStatus,
     pub expired_password: Option<ExpiredPassword>,
     pub policy: AccountPolicy,
@@ -148,10 +154,21 @@ pub enum Lock {
     Hidden,
 }
 
+/// Whether the end of a [`Lock`] is certain. If it is not, the lock has the latest possible end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LockEnd {
+    Known,
+    /// The policies that may apply have different lockout durations.
+    Unknown,
+    /// Under one of them, the lockout has already ended.
+    MayBeOver,
+}
+
 impl AccountState {
     /// Returns true if a change of the password would change [`Self::password_version`].
     pub(crate) fn shows_changes(&self) -> bool {
         match self.changed {
+            _ if self.passes_through => false,
             PasswordChange::Password(_) | PasswordChange::Entry(_) => true,
             PasswordChange::Never => !self.directory.may_change_without_a_date(),
             PasswordChange::Hidden => false,

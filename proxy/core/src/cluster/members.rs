@@ -66,6 +66,11 @@ impl Member {
         }
     }
 
+    /// Returns true if it is connected, but can exchange no facts with this node.
+    pub fn has_different_key(&self, mine: &KeyIds) -> bool {
+        self.state() == State::Alive && !share_a_key(mine, &self.keys)
+    }
+
     /// Returns the connection for facts and questions, if there is one and the member can use hashes of this node.
     pub fn channel(&self, mine: &KeyIds) -> Option<LinkId> {
         self.dialled.filter(|_| share_a_key(mine, &self.keys))

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::account::decide::CurrentVersion;
+use crate::account::decide::{self, CurrentVersion};
 use crate::account::policy_discovery::POLICY_DISCOVERY_INTERVAL;
 use crate::account::{AccountId, AccountPolicy, AccountState, Kind, Lockout, LockoutPolicy, PasswordVersion};
 use crate::store::record::{RecordKey, ServerTags};
@@ -116,6 +116,8 @@ pub(super) struct LastRead {
     was_late: bool,
     /// True if this read has left no attempt for a stale password. See [`Accounts::hold_stale_back`].
     pub(super) holds_stale_back: bool,
+    /// See [`decide::age_of_reset`].
+    pub(super) age_of_reset: Option<Duration>,
     pub(super) at: Tick,
     policy_due_at: Tick,
 }
@@ -128,11 +130,25 @@ impl LastRead {
     /// has tried her new password just before the help desk set it, would be refused although it is right by now.
     #[inline]
     pub(super) fn holds(&self, version: PasswordVersion, within: Duration, now: Tick) -> Option<bool> {
-        let Some(current_version) = self.current_version.filter(|_| (self.at..self.at.after(within)).contains(&now))
-        else {
+        let Some(current_version) = self.current_version.filter(|_| self.is_within(within, now)) else {
             return Some(false);
         };
         current_version.holds(version).or(self.holds_stale_back.then_some(true))
+    }
+
+    /// Returns true if the password was reset after a bind that was sent at `sent`.
+    pub(super) fn shows_reset_since(&self, sent: Tick) -> bool {
+        self.age_of_reset.is_some_and(|age| age < self.at.since(sent))
+    }
+
+    /// Returns true if it is time to look for a reset again. An account that cannot be read at all is asked for rarely.
+    pub(super) fn is_outdated(&self, within: Duration, now: Tick) -> bool {
+        let is_unreadable = self.current_version.is_none() && !self.was_late;
+        !self.is_within(if is_unreadable { within.max(POLICY_DISCOVERY_INTERVAL) } else { within }, now)
+    }
+
+    fn is_within(&self, within: Duration, now: Tick) -> bool {
+        (self.at..self.at.after(within)).contains(&now)
     }
 }
 
@@ -212,6 +228,7 @@ impl Accounts {
             threshold,
             was_late: matches!(read.found, Found::Late),
             holds_stale_back: false,
+            age_of_reset: read.state().and_then(decide::age_of_reset),
             at: now,
             policy_due_at,
         });

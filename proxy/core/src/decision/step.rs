@@ -13,6 +13,7 @@ use super::login_queue::LoginRate;
 pub use super::login_queue::{SlotResult, Slots};
 use super::unprotected::UnprotectedAttempt;
 use crate::account::decide::Retention;
+use crate::account::invisible::Sign;
 use crate::account::{AccountId, ClockSample};
 use crate::store::{
     BindCache, Conclusion, Credential, LdapVersion, NameKey, Outcome, Release, Settled, StoreEffect, Verdict,
@@ -202,6 +203,10 @@ pub struct BindOutcome {
     pub clock_sample: Option<ClockSample>,
     /// Set if only the answer has shown that the bind put its account at risk.
     pub unprotected: Option<UnprotectedAttempt>,
+    /// Set if the name has logged in, and may have no visible entry.
+    pub invisible: Option<Sign>,
+    /// True if a rejection that says nothing about the password concerns a real account, and not an invented name.
+    pub is_uncached_rejection: bool,
 }
 
 impl BindOutcome {
@@ -215,6 +220,8 @@ impl BindOutcome {
             has_helped_to_lock: false,
             clock_sample: None,
             unprotected: None,
+            invisible: None,
+            is_uncached_rejection: false,
         }
     }
 }

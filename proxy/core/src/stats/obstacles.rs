@@ -26,6 +26,8 @@ pub enum Obstacle {
     NotNowOrHere,
     /// The account has not been used for too long. No read shows that.
     Idle,
+    /// A restriction such as Protected Users forbids simple binds. No read shows that.
+    Restricted,
     /// One that only a later release knows, or an answer without a known reason.
     #[serde(other)]
     Unknown,

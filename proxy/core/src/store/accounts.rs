@@ -100,7 +100,7 @@ impl<W> BindCache<W> {
     }
 
     /// Returns what an answer says about the password.
-    pub(crate) fn classify(&self, verdict: &Verdict) -> VerdictClass {
+    pub fn classify(&self, verdict: &Verdict) -> VerdictClass {
         self.policy.load().rules.classify(verdict)
     }
 }

@@ -8,6 +8,7 @@ use arc_swap::ArcSwap;
 use parking_lot::{Mutex, RwLock};
 
 use super::effect::StoreEffect;
+use super::entries::StoredFailure;
 use super::explain::{Explanation, NameQuery};
 use super::flight::{Decision, Lease};
 use super::guess_queue::GuessQueues;
@@ -22,7 +23,7 @@ use super::source::Source;
 use super::suspicion::Suspects;
 use super::trust::TrustByServer;
 use super::verdict::Verdict;
-use crate::account::{PasswordVersion, decide};
+use crate::account::decide;
 use crate::time::Tick;
 
 /// For how long after a flush the extra attempt that it grants can be used.
@@ -109,19 +110,19 @@ impl<W> BindCache<W> {
 
     /// Decides about one attempt. Calls `waiter` only for [`Decision::Wait`], and while a shard is locked.
     pub fn decide(&self, credential: &Credential, source: Source, now: Tick, waiter: impl FnOnce() -> W) -> Decision {
-        self.decide_by_state(credential, source, |_, _| None, now, waiter)
+        self.decide_by_state(credential, source, |_| None, now, waiter)
     }
 
     /// Like [`Self::decide`], for callers that can read the state of the account.
     ///
-    /// `holds` gets the password version of a stored failure and its hits so far. It returns whether the failure may be
-    /// repeated, or `None` to let the TTL decide. If it may not, the bind gets the lease, and the caller can read the
+    /// `holds` gets a stored failure. It returns whether the failure may be repeated,
+    /// or `None` to let the TTL decide. If it may not, the bind gets the lease, and the caller can read the
     /// account and compare it with [`Self::remembered`].
     pub fn decide_by_state(
         &self,
         credential: &Credential,
         source: Source,
-        mut holds: impl FnMut(Option<PasswordVersion>, u32) -> Option<bool>,
+        mut holds: impl FnMut(StoredFailure) -> Option<bool>,
         now: Tick,
         waiter: impl FnOnce() -> W,
     ) -> Decision {
@@ -145,7 +146,7 @@ impl<W> BindCache<W> {
         &self,
         credential: &Credential,
         source: Source,
-        mut holds: impl FnMut(Option<PasswordVersion>, u32) -> Option<bool>,
+        mut holds: impl FnMut(StoredFailure) -> Option<bool>,
         now: Tick,
     ) -> (bool, Lease) {
         let Credential { name, digest, previous, legacy: _ } = *credential;
@@ -172,6 +173,16 @@ impl<W> BindCache<W> {
                 age: now.since(sent),
             },
         })
+    }
+
+    /// Returns the response and the time of this password's failure, if only its TTL ends it.
+    pub(crate) fn unversioned(&self, credential: &Credential, now: Tick) -> Option<(Arc<Verdict>, Tick)> {
+        let max_ttl = self.policy.load().max_ttl;
+        let mut facts = credential
+            .hashes()
+            .filter_map(|(name, digest)| self.shards.lock(&name).entries.fact(&name, &digest, max_ttl, now));
+        let fact = facts.find(|fact| fact.password_version.is_none() && now < fact.expires)?;
+        Some((fact.verdict, fact.stamp.at()))
     }
 
     /// Notes that this password is refused once more. With `renew_ttl`, its TTL begins anew.

@@ -50,6 +50,15 @@ pub(super) struct Entry {
     live: bool,
 }
 
+/// What decides whether a stored failure may be repeated.
+#[derive(Clone, Copy, Debug)]
+pub struct StoredFailure {
+    pub password_version: Option<PasswordVersion>,
+    pub hits: u32,
+    /// When its bind was sent. `None` if it has ended, or lasts only for `firstTTLSeconds`.
+    pub long_lived_since: Option<Tick>,
+}
+
 const _: () = assert!(size_of::<Option<Entry>>() == 88);
 
 impl Entry {
@@ -207,12 +216,15 @@ impl Entries {
         &mut self,
         name: &NameKey,
         digest: &Digest,
-        holds: impl FnOnce(Option<PasswordVersion>, u32) -> Option<bool>,
+        holds: impl FnOnce(StoredFailure) -> Option<bool>,
         now: Tick,
     ) -> Option<Arc<Verdict>> {
         let slot = self.find(name, digest)?;
         let entry = self.slab.get_mut(slot)?;
-        if !holds(entry.password_version, entry.hits).unwrap_or(entry.expires > now) {
+        let is_live = entry.expires > now;
+        let long_lived_since = (is_live && entry.level > 0).then(|| entry.stamp.at());
+        let failure = StoredFailure { password_version: entry.password_version, hits: entry.hits, long_lived_since };
+        if !holds(failure).unwrap_or(is_live) {
             return None;
         }
         entry.hit(now);

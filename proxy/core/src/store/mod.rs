@@ -52,6 +52,7 @@ pub mod verdict;
 
 pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS_PER_SHARD};
 pub use effect::{Delivery, NotRecorded, PurgeCause, StoreEffect};
+pub use entries::StoredFailure;
 pub use explain::{EntryExplanation, Explanation, NameQuery};
 pub use extra_tries::Withdrawn;
 pub use fact::{Fact, FailureFact, NameFacts, Stamp, Success};

@@ -66,6 +66,8 @@ enum Vendors {
 }
 
 const EDIRECTORY_REFUSAL: &[u8] = b"NDS error: failed authentication (-669)";
+/// The remoteauth overlay of OpenLDAP relays the result code of the remote server with this text.
+const REMOTEAUTH_REFUSAL: &[u8] = b"remoteauth_bind failed";
 const GOOGLE_REFUSAL: &[u8] = b"Incorrect password";
 
 /// The answers with code 49 that have a known meaning. The first match wins.
@@ -99,6 +101,7 @@ const TABLE: &[(AnswerPattern, Vendors, VerdictClass)] = &[
     (AnswerPattern::AdData(b"51f"),   Vendors::All,             VerdictClass::NotAboutPassword),   // no logon servers
     (AnswerPattern::AdData(b"54f"),   Vendors::All,             VerdictClass::NotAboutPassword),   // internal error
     (AnswerPattern::Empty,            Vendors::Others,          VerdictClass::WrongPassword),
+    (AnswerPattern::Text(REMOTEAUTH_REFUSAL),  Vendors::Others,        VerdictClass::WrongPassword),
     (AnswerPattern::Prefix(APACHE_DS_REFUSAL), Vendors::WithoutPreset, VerdictClass::WrongPassword),
     (AnswerPattern::Text(EDIRECTORY_REFUSAL),  Vendors::WithoutPreset, VerdictClass::WrongPassword),
     (AnswerPattern::Text(GOOGLE_REFUSAL),      Vendors::WithoutPreset, VerdictClass::WrongPassword),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::effect::{NotRecorded, PurgeCause, StoreEffect};
+use super::entries::StoredFailure;
 use super::entries::{Entries, Failure, PEER_BUCKET, SOURCE_BUCKETS, VoidedFailures};
 use super::fact::{Fact, FailureFact, NameFacts, Stamp};
 use super::flight::{Decision, Flights, Lease, Release};
@@ -104,7 +105,7 @@ impl<W> Shard<W> {
         &mut self,
         name: &NameKey,
         digest: &Digest,
-        holds: impl FnOnce(Option<PasswordVersion>, u32) -> Option<bool>,
+        holds: impl FnOnce(StoredFailure) -> Option<bool>,
         source: Source,
         now: Tick,
         waiter: &mut Option<impl FnOnce() -> W>,

@@ -40,7 +40,13 @@ pub struct AccountReport {
     /// The reason why the entry does not tell if the right password is accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsure: Option<String>,
-    /// Missing if an administrator has to unlock the account.
+    /// True if the policies that may apply have different lockout durations.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lock_end_unknown: bool,
+    /// True if the lockout has already ended under one of those policies.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lock_may_be_over: bool,
+    /// The latest possible end. Missing if an administrator may have to unlock the account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub locked_until: Option<String>,
     /// The time until then.

@@ -33,6 +33,9 @@ pub struct MemberReport {
     /// True if `cluster.discovery` does not list it: it has connected by itself, or another member has introduced it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unlisted: bool,
+    /// True if it has no hashing key in common with this member, so that they share no failures.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub different_key: bool,
 }
 
 /// The stage of a member's run.

@@ -41,6 +41,12 @@ pub struct StatusReport {
     /// mode are among them too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// Observations that may be harmless, such as a login without a visible entry.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+    /// Whether an old password can lock an account, at the worst server. Absent up to 0.8.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lockout: Option<bindproxy_status::Safety>,
     /// Binds since the process started.
     pub binds: BindCounts,
     /// The cluster as this member sees it. `None` without a cluster.

@@ -1,6 +1,6 @@
 //! The evidence about an account: what the directories say, and what the soft lockout makes of it.
 
-use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Kind, Lock, PasswordChange};
+use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Kind, Lock, LockEnd, PasswordChange};
 use bindproxy_core::decision::judge::{Accepted, AccountView, Forecast, Outlook, Reason, Ruling};
 use bindproxy_core::store::record::Record;
 
@@ -167,6 +167,8 @@ impl AccountReport {
         };
         let usable = Self {
             locked: state.lock.is_in_force(),
+            lock_end_unknown: state.lock_end != LockEnd::Known,
+            lock_may_be_over: state.lock_end == LockEnd::MayBeOver,
             locked_until: until.map(text),
             lock_hidden: state.lock == Lock::Hidden,
             failures_hidden: state.failures.is_none(),

@@ -146,7 +146,7 @@ impl<'a> Diagnosis<'a> {
             Case::Unknown(unknown, _) if unknown.lacks_account() => Self { last_answer, ..self },
             // The read shows that Alice may log in only at some hosts, but not whether the proxy's is among them.
             Case::Unknown(..) if obstacle != Obstacle::Locked => Self { last_answer, ..self },
-            Case::Open(_) if obstacle == Obstacle::Idle => {
+            Case::Open(_) if matches!(obstacle, Obstacle::Idle | Obstacle::Restricted | Obstacle::Unknown) => {
                 let unsure = Unknown::Unsure("the entry does not show whether that is still the case");
                 Self { case: Case::Unknown(unsure, self.failed.seen()), last_answer, ..self }
             }
@@ -222,6 +222,7 @@ impl<'a> Diagnosis<'a> {
             Case::Unknown(..) | Case::HeldBack { .. } | Case::StaleHeldBack(_) | Case::SprayRefused => None,
             // A name that has logged in without an account may be a root DN.
             Case::Missing => self.failed.last_login.is_none().then_some(false),
+            Case::Locked(lock, _) if lock.lock_may_be_over => None,
             Case::Locked(..) | Case::Barred(_) | Case::Down => Some(false),
         }
     }

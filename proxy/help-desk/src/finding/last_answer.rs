@@ -34,7 +34,14 @@ impl LastAnswer {
                 "the account had not been used for too long",
                 "set the account's last login time to the current time in the directory",
             ),
-            Obstacle::Stopped | Obstacle::Unknown => return None,
+            Obstacle::Restricted => (
+                "a restriction of the account forbade the login",
+                "check whether the account is in the group Protected Users, or may not log on from the network",
+            ),
+            Obstacle::Unknown => {
+                ("of a reason that the entry does not show", "look up the reason in the directory's log")
+            }
+            Obstacle::Stopped => return None,
         };
         Some(Self { age, said, remedy })
     }

@@ -16,13 +16,19 @@ pub(super) const MAX_STEPS: usize = 5;
 pub(super) const FLUSH: &str = "clear the cached failures (flush)";
 const WITHOUT_PDC_EMULATOR: &str =
     "The PDC emulator was not read, so failures on other domain controllers are not included.";
+const UNKNOWN_END: &str =
+    "The end of the lockout is not known, because the directory does not show which of its policies applies.";
 const TYPED_TWICE: &str = "the user to enter the password carefully, and again after a few seconds";
 
 impl Diagnosis<'_> {
     /// `who` is the person's name.
     pub fn sentence(&self, who: &str) -> String {
         let sentence = self.sentence_with_numbers(&shortened(who));
-        if self.account.lacks_pdc_emulator() { format!("{sentence} {WITHOUT_PDC_EMULATOR}") } else { sentence }
+        match &self.case {
+            _ if self.account.lacks_pdc_emulator() => format!("{sentence} {WITHOUT_PDC_EMULATOR}"),
+            Case::Locked(lock, _) if lock.lock_end_unknown => format!("{sentence} {UNKNOWN_END}"),
+            _ => sentence,
+        }
     }
 
     fn sentence_with_numbers(&self, who: &str) -> String {
@@ -110,7 +116,9 @@ impl Diagnosis<'_> {
             Case::Barred(Bar::MustChangePassword) => format!("{who} must change the password."),
             Case::Barred(Bar::NotNow) => format!("The directory does not allow {who} to log in at this time."),
             Case::Missing if self.failed.last_login.is_none() => format!("No account has the name {who}."),
-            Case::Missing => format!("No account has the name {who}, but a login with this name has succeeded."),
+            Case::Missing => {
+                format!("A login as {who} has succeeded, but the directory shows no entry for this name.")
+            }
             Case::Down => "The directory is down.".to_owned(),
         }
     }
@@ -279,7 +287,8 @@ impl Diagnosis<'_> {
             }
             Case::Missing if self.failed.last_login.is_none() => one("Check the spelling, or try the email address."),
             Case::Missing => {
-                one("This is normal for a root DN. Otherwise, the account has since been deleted or renamed.")
+                one("This is normal for a root DN. Otherwise, the account has since been deleted or renamed, or it is \
+                     hidden from the service account of bindproxy and is not fully protected.")
             }
             Case::Down => one("Notify the directory administrators. Until the directory is back, no user can log in \
                                through bindproxy."),
@@ -357,6 +366,8 @@ fn still_sending(old: &OldPasswords<'_>) -> String {
 
 fn locked(who: &str, lock: &AccountReport) -> String {
     match &lock.locked_until {
+        _ if lock.lock_may_be_over => format!("{who} may still be locked out"),
+        _ if lock.lock_end_unknown => format!("{who} is locked out for an unknown time"),
         Some(until) => {
             format!("{who} is locked out {}", for_and_until(lock.locked_for_seconds.unwrap_or_default(), until))
         }

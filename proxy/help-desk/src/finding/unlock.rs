@@ -35,7 +35,19 @@ impl Unlock {
             return None;
         }
         let (how, command) = match product {
-            Product::OpenLdap => (WITH_CONNECTION, ldapmodify(dn, &["delete: pwdAccountLockedTime"])),
+            // A lockout may exist only on a read-only replica. Deleting the attribute alone would fail at the provider.
+            Product::OpenLdap => {
+                let changes = [
+                    "replace: pwdAccountLockedTime",
+                    "pwdAccountLockedTime: 19700101000000Z",
+                    "-",
+                    "delete: pwdAccountLockedTime",
+                ];
+                (
+                    "with the address of a writable server and an administrator's credentials added",
+                    ldapmodify(dn, &changes),
+                )
+            }
             Product::DirectoryServer389 => {
                 let changes =
                     ["replace: passwordRetryCount", "passwordRetryCount: 0", "-", "replace: accountUnlockTime"];

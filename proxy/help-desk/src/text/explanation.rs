@@ -77,6 +77,8 @@ fn account_state(account: &AccountReport) -> String {
         account_expired,
         not_now,
         unsure,
+        lock_end_unknown,
+        lock_may_be_over,
         locked_until,
         locked_for_seconds: _,
         password_changed,
@@ -97,6 +99,8 @@ fn account_state(account: &AccountReport) -> String {
     let mut parts = vec![match (locked, locked_until) {
         (false, _) if *lock_hidden => "lockout state not known".to_owned(),
         (false, _) => "no lockout".to_owned(),
+        (true, _) if *lock_may_be_over => "locked, unless the lockout has ended".to_owned(),
+        (true, _) if *lock_end_unknown => "locked for an unknown time".to_owned(),
         (true, Some(until)) => format!("locked until {}", safe(until)),
         (true, None) if max_failures.is_some() => "locked until an administrator unlocks it".to_owned(),
         (true, None) => "locked".to_owned(),

@@ -249,6 +249,8 @@ mod tests {
         };
         let report = StatusReport {
             soft_lockout_limits: Vec::new(),
+            notes: Vec::new(),
+            lockout: None,
             warnings: Vec::new(),
             version: evil.to_owned(),
             config_hash: evil.to_owned(),
@@ -279,6 +281,7 @@ mod tests {
                 joined: true,
                 members: vec![MemberReport {
                     unlisted: false,
+                    different_key: false,
                     name: evil.to_owned(),
                     state: MemberState::Unknown,
                     standing: MemberStanding::Joining,

@@ -42,7 +42,9 @@ pub fn status(report: &StatusReport) -> String {
             format!("{} that the directory did not count", counted(binds.lockout_attempts_prevented, "failed bind")),
         ),
     ]);
+    lines.extend(report.lockout.filter(|it| it.is_at_risk()).map(|it| ("not safe", explanation(&it.to_string()))));
     lines.extend(report.warnings.iter().map(|warning| ("warning", explanation(warning))));
+    lines.extend(report.notes.iter().map(|note| ("note", explanation(note))));
     lines.extend(report.soft_lockout_limits.iter().map(|limit| ("soft lockout", explanation(limit))));
     lines.extend(report.state_file.iter().flat_map(state_file));
     let mut text = facts(&lines);

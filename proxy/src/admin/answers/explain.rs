@@ -78,6 +78,9 @@ impl Api {
             let report = self.account_report(state, server, last_login);
             AccountReport { stop: report.stop.map(described), ..report }
         };
+        // A name that has logged in gets a more precise answer.
+        let is_unknown_name = person.is_none() && accounts::id(&asked).is_none() && last_login.is_none();
+        let search = if is_unknown_name { search.unless_hidden(&lookup, first) } else { search };
         let (mut account, directories) = accounts::evidence(&lookup, &asked, report_of, &search);
         let is_known = merge_explain::is_known(&answers.views);
         if account == Account::Missing && devices.is_empty() && answers.missing.is_empty() && !is_known {

@@ -11,13 +11,14 @@ use bindproxy_help_desk::api::{
     Offender, Offenders, Report, SprayReport, StatusReport, Unresolved,
 };
 use bindproxy_help_desk::words::rfc3339;
-use bindproxy_status::{PodCertificate, PodCluster, PodMember, PodStatus};
+use bindproxy_status::{PodCertificate, PodCluster, PodMember, PodStatus, Safety};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
 use crate::admin::api::{AdminApi, Requester};
 use crate::admin::connectivity::{check_connectivity, sick_servers};
 use crate::cluster::peers::{Awaited, Gathered, Peers};
+use crate::cluster::roster;
 use crate::config::SearchRule;
 use crate::readiness::{Admission, Reach};
 use crate::relay::Relays;
@@ -233,7 +234,10 @@ impl AdminApi for Api {
         let settings = self.settings.load();
         let stats = self.shared.gate.cache().stats();
         let config = self.shared.status.config();
-        let mut warnings = upstreams::warnings(&settings, self.shared.clock.now());
+        let (targets, circumstances) = (&settings.targets, self.shared.circumstances());
+        let mut warnings = upstreams::warnings(&settings, self.shared.clock);
+        warnings.extend(self.shared.gate.cluster().and_then(|cluster| roster::key_warning(&cluster.peers())));
+        let healths = targets.upstreams().iter().map(|upstream| upstreams::health(targets, upstream, circumstances));
         warnings.extend(removed_servers::warnings(&self.shared.dialer.routes));
         warnings.extend(super::own_certificates::expired(&settings, self.shared.clock));
         warnings.extend(super::audit_warning::audit_warning(&settings.config, &self.shared.status));
@@ -271,6 +275,8 @@ impl AdminApi for Api {
             relays: self.relays.report(),
             soft_lockout_limits: soft_lockout::limits(&settings.targets, self.shared.gate.cluster().map(AsRef::as_ref)),
             warnings,
+            notes: upstreams::notes(targets),
+            lockout: Safety::worst(healths.filter_map(|health| health.lockout)),
             binds: bind_counts::of(&self.shared.metrics),
             cluster: self.peers.report(),
         }
@@ -284,7 +290,8 @@ impl AdminApi for Api {
         let settings = self.settings.load();
         let config = self.shared.status.config();
         let targets = &settings.targets;
-        let upstreams = targets.upstreams().iter().map(|upstream| upstreams::health(targets, upstream));
+        let circumstances = self.shared.circumstances();
+        let upstreams = targets.upstreams().iter().map(|upstream| upstreams::health(targets, upstream, circumstances));
         let cluster = self.peers.report().map(|report| PodCluster {
             node: report.node,
             joined: report.joined,
@@ -346,7 +353,14 @@ impl AdminApi for Api {
     fn check(&self) -> Awaited<'_, CheckReport> {
         Box::pin(async {
             let settings = self.settings.load_full();
-            let mut report = check_connectivity(&self.shared.dialer, &settings, &self.relays, LOOK_LIMIT).await;
+            let mut report = check_connectivity(
+                &self.shared.dialer,
+                &settings,
+                &self.relays,
+                self.shared.circumstances(),
+                LOOK_LIMIT,
+            )
+            .await;
             report.findings.extend(sick_servers(&settings.targets));
             report
         })

@@ -1,6 +1,9 @@
 //! The outcome of a search for a name, so that a search that has failed never reads as "no such person".
 
+use bindproxy_core::account::invisible::InvisibleLogins;
+use bindproxy_core::account::suffixes;
 use bindproxy_help_desk::api::{Explanation, Finding};
+use bindproxy_status::UnprotectedReason;
 
 use super::directory_lookup::{DirectoryLookup, Matches};
 
@@ -21,6 +24,22 @@ impl NameSearch {
             Ok(found) if found.directory.readable.is_ok() => Self::Complete,
             Err(problem) if lookup.targets.reader.is_some() => Self::Failed(problem.clone()),
             Ok(_) | Err(_) => Self::Impossible,
+        }
+    }
+
+    /// Notes that a search which has found no entry proves nothing if accounts like `name` are hidden.
+    pub(super) fn unless_hidden(self, lookup: &DirectoryLookup, name: &str) -> Self {
+        let Some(reader) = lookup.targets.reader.as_ref().filter(|_| self == Self::Complete) else { return self };
+        let has_gap = lookup.targets.iter().any(|it| reader.invisible_logins(&it.name, InvisibleLogins::is_gap));
+        let mut directories = lookup.targets.iter().filter_map(|it| reader.directory(&it.name));
+        let is_in_hidden_base =
+            directories.any(|it| it.bases_without_accounts.iter().any(|base| suffixes::is_within(name, base)));
+        if is_in_hidden_base {
+            Self::Failed("its base DN shows no account to the service account".to_owned())
+        } else if has_gap {
+            Self::Failed(UnprotectedReason::InvisibleAccounts.to_string())
+        } else {
+            self
         }
     }
 

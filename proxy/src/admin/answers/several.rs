@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use bindproxy_core::account::invisible::InvisibleLogins;
 use bindproxy_core::account::people::login_of;
 use bindproxy_core::store::ShortHash;
 use bindproxy_help_desk::api::{People, Person, Unresolved};
@@ -79,7 +80,18 @@ impl Api {
         let matching =
             found.devices.into_iter().filter(|it| it.name != it.short_hash && folded(&it.name).contains(part));
         names.extend(matching.map(|device| (device.short_hash, device.name)));
-        names.into_values().collect()
+        let mut names: Vec<String> = names.into_values().collect();
+        // No search of the directory finds these either.
+        let targets = self.settings.load().targets.clone();
+        for (reader, target) in targets.iter().filter_map(|target| Some((targets.reader.as_ref()?, target))) {
+            for name in reader.invisible_logins(&target.name, InvisibleLogins::names) {
+                let name = Escaped(&name).to_string();
+                if folded(&login_of(&name)) == part && !names.iter().any(|known| folded(known) == folded(&name)) {
+                    names.push(name);
+                }
+            }
+        }
+        names
     }
 
     /// Returns the cached owner of a failed bind name or, if there is none, a placeholder made from the name.

@@ -1,15 +1,19 @@
 //! Sums up the servers of one upstream for `/api/v1/status`, `/statusz` and the metrics.
 
-use bindproxy_core::time::ProcessTick;
+use bindproxy_core::account::assessment::Survey;
+use bindproxy_core::account::invisible::InvisibleLogins;
 use bindproxy_help_desk::api::{EndpointReport, UpstreamReport};
 use bindproxy_status::{EndpointHealth, Safety, UpstreamHealth, UpstreamReason};
+use bindproxy_terminal::Escaped;
 
 use crate::admin::logins::Logins;
+use crate::clock::Clock;
 use crate::metrics::labels::SickReason;
 use crate::upstream::discover::endpoints::Endpoints;
+use crate::upstream::reader::own_expiry;
+use crate::upstream::safety::{self, Circumstances};
 use crate::upstream::server::Target;
 use crate::upstream::targets::Targets;
-use crate::upstream::unpooled_reads;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
@@ -43,12 +47,30 @@ pub(super) fn report(upstream: &Endpoints) -> UpstreamReport {
     }
 }
 
-pub(super) fn warnings(settings: &Settings, now: ProcessTick) -> Vec<String> {
+pub(super) fn warnings(settings: &Settings, clock: Clock) -> Vec<String> {
     let (logins, targets) = (Logins::of(&settings.config), &settings.targets);
     let seen = targets.iter().flat_map(|target| {
-        logins.seen(targets, target, now).into_iter().map(|problem| format!("{}: {problem}", target.name))
+        logins.seen(targets, target, clock.now()).into_iter().map(|problem| format!("{}: {problem}", target.name))
     });
-    seen.chain(targets.iter().filter_map(|target| unreadable_accounts(targets, target))).collect()
+    let mut directories = targets.iter().filter_map(|target| targets.reader.as_ref()?.directory(&target.name));
+    let expiry = directories.find_map(|directory| own_expiry::urgent_warning(&directory, clock));
+    seen.chain(targets.iter().filter_map(|target| unreadable_accounts(targets, target))).chain(expiry).collect()
+}
+
+pub(super) fn notes(targets: &Targets) -> Vec<String> {
+    let note = |target: &Target| {
+        let names = targets.reader.as_ref()?.invisible_logins(&target.name, InvisibleLogins::names);
+        let names: Vec<String> = names.iter().map(|name| Escaped(name).to_string()).collect();
+        (!names.is_empty()).then(|| {
+            format!(
+                "{}: these names have logged in, but have no visible entry: {}; that is normal for a root DN, but other \
+                 accounts have only the negative cache until the service account can read them",
+                target.name,
+                names.join("; ")
+            )
+        })
+    };
+    targets.iter().filter_map(|target| note(target)).collect()
 }
 
 /// A server that is down has its own line.
@@ -65,7 +87,7 @@ fn unreadable_accounts(targets: &Targets, target: &Target) -> Option<String> {
 
 /// Returns the health of an upstream, which is healthy as long as one of its servers is. For the access to accounts and
 /// the safety from lockouts it reports the worst server, because a bind may go to any of them.
-pub(super) fn health(targets: &Targets, upstream: &Endpoints) -> UpstreamHealth {
+pub(super) fn health(targets: &Targets, upstream: &Endpoints, circumstances: Circumstances) -> UpstreamHealth {
     let (servers, listing) = (upstream.representatives(), upstream.listing());
     let verdicts = servers.iter().map(|target| match target.verdict() {
         (reason, Some(message)) if listing.is_some() => (reason, Some(format!("{}: {message}", target.endpoint))),
@@ -76,16 +98,19 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints) -> UpstreamHealth 
         .unwrap_or_else(|| (UpstreamReason::DNSFailed, listing.as_ref().map(|listing| listing.remarks().join("; "))));
     let reader = targets.reader.as_ref();
     let accesses = servers.iter().filter_map(|target| reader?.public_access(&target.name));
-    let directories = servers.iter().filter_map(|target| reader?.directory(&target.name));
-    let safeties = directories.map(|directory| unpooled_reads::safety(targets, Some(&directory)));
     let accounts = accesses.min_by_key(|access| (access.is_readable(), access.message.is_none()));
-    let unread = if !reason.is_up() {
-        unpooled_reads::safety_while_down(targets)
-    } else if accounts.is_none() {
-        unpooled_reads::safety_before_survey(targets)
-    } else {
-        unpooled_reads::safety(targets, None)
+    let assess = |target: Option<&Target>, survey: Survey<'_>| safety::assess(targets, target, survey, circumstances);
+    let surveyed = servers
+        .iter()
+        .filter_map(|target| Some(assess(Some(target), Survey::Known(&*reader?.directory(&target.name)?))));
+    let unread = match accounts {
+        _ if !reason.is_up() => Survey::Down,
+        None => Survey::Pending,
+        Some(_) => Survey::Unread,
     };
+    let lockout = Safety::worst(surveyed)
+        .or_else(|| Safety::worst(servers.iter().map(|target| assess(Some(target), unread))))
+        .unwrap_or_else(|| assess(None, unread));
     let has_served = upstream.iter().any(|target| target.state.health().has_served());
     let listed = upstream.iter().filter(|_| listing.is_some());
     UpstreamHealth {
@@ -96,7 +121,7 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints) -> UpstreamHealth 
         reason,
         message,
         accounts,
-        lockout: Some(Safety::worst(safeties).unwrap_or(unread)),
+        lockout: Some(lockout),
         endpoints: listed
             .map(|target| EndpointHealth { address: target.endpoint.to_string(), reason: target.verdict().0 })
             .collect(),

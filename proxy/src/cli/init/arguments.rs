@@ -8,7 +8,8 @@ use clap::Args;
 /// Arguments of `init`.
 #[derive(Clone, Debug, Args)]
 pub struct InitArgs {
-    /// The directory servers, preferred server first: ldaps://HOST, or ldap://HOST for StartTLS. A port is optional.
+    /// The directory servers, preferred server first: ldaps://HOST, ldap://HOST for StartTLS, or ldapi://PATH. A port
+    /// is optional.
     #[arg(value_name = "URL", required = true)]
     pub servers: Vec<String>,
     /// The proxy's service account, as a DN or, in Active Directory, as USER@DOMAIN [default: read anonymously].
@@ -29,6 +30,9 @@ pub struct InitArgs {
     /// Where the accounts are. Can be repeated [default: the directory's naming contexts].
     #[arg(long, value_name = "DN")]
     pub base_dn: Vec<String>,
+    /// The directory passes binds to another service, as OpenLDAP does with saslauthd or remoteauth.
+    #[arg(long)]
+    pub pass_through_authentication: bool,
     /// Certificate for the proxy's clients, with its chain. Enables LDAPS on all addresses.
     #[arg(long, value_name = "FILE", requires = "key_file")]
     pub certificate_file: Option<PathBuf>,

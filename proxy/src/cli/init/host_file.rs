@@ -101,7 +101,7 @@ fn directory_lines(setup: &Setup) -> Vec<String> {
         options.push(format!("  bindDN: {}", quote::yaml(&login.name)));
         options.push(format!("  passwordFile: {PASSWORD_FILE}"));
     }
-    options.extend(setup.base_dns_option().map(|option| format!("  {option}")));
+    options.extend(setup.directory_options().iter().map(|option| format!("  {option}")));
     let mut lines =
         vec!["# Account state tracking: the proxy reads failure counts, lockouts, and password changes.".to_owned()];
     match setup.tracking {

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 use super::arguments::InitArgs;
 use super::error::InitError;
-use super::servers::{self, ServerUrl};
+use super::servers::{self, Place, ServerUrl};
 use crate::codec::dn::Dn;
 use crate::config::secret::{DirectoryPassword, PasswordDoubt};
 use crate::config::{CacheMode, DirectoryLogin, UpstreamTlsMode, read_limited};
@@ -23,6 +23,7 @@ pub(super) struct Inputs {
     pub(super) pins: Vec<Sha256Fingerprint>,
     pub(super) account: Option<Account>,
     pub(super) base_dns: Vec<String>,
+    pub(super) passes_through: bool,
     pub(super) server_tls: Option<ServerTls>,
     pub(super) mode: CacheMode,
     pub(super) platform: Platform,
@@ -53,6 +54,9 @@ pub(super) struct ServerTls {
     pub(super) certificate: InputFile,
     pub(super) key: InputFile,
     pub(super) host_names: Vec<String>,
+    /// The certificate chain and the key in PEM format, whatever the format of the files.
+    pub(super) certificate_pem: String,
+    pub(super) key_pem: Zeroizing<String>,
 }
 
 pub(super) enum Platform {
@@ -75,8 +79,14 @@ impl Inputs {
             let problem = format!("--base-dn \"{}\" is not a DN; use a form such as dc=corp,dc=example", whole(base));
             return Err(InitError::Input(problem));
         }
+        let servers = servers::parse(&arguments.servers, ldap_mode)?;
+        if arguments.kubernetes.is_some() && servers.iter().any(|it| matches!(it.place, Place::Socket(_))) {
+            let problem = "pods cannot reach an ldapi:// socket; with --kubernetes, use ldaps://HOST or ldap://HOST";
+            return Err(InitError::Input(problem.to_owned()));
+        }
         Ok(Self {
-            servers: servers::parse(&arguments.servers, ldap_mode)?,
+            servers,
+            passes_through: arguments.pass_through_authentication,
             ca: arguments.ca_file.as_deref().map(Ca::read).transpose()?,
             pins: arguments.pin_sha256.iter().map(|text| pin(text)).collect::<Result<_, _>>()?,
             account: arguments.bind_dn.as_deref().map(|name| Account::read(name, arguments)).transpose()?,
@@ -164,13 +174,14 @@ impl ServerTls {
         let chain = tls::certificates(&certificate.contents)
             .map_err(|error| unusable(CERTIFICATE, certificate_path, &error))?;
         let private_key = tls::private_key(&key.contents).map_err(|error| unusable(KEY, key_path, &error))?;
+        let key_pem = tls::key_to_pem(&private_key);
         let identity = Identity::new(chain, private_key).map_err(|error| match error {
             MaterialError::BadCertificate { .. } | MaterialError::Version1 => {
                 unusable(CERTIFICATE, certificate_path, &error)
             }
             _ => unusable(KEY, key_path, &error),
         })?;
-        Ok(Self { certificate, key, host_names: identity.host_names() })
+        Ok(Self { certificate, key, host_names: identity.host_names(), certificate_pem: identity.chain_pem(), key_pem })
     }
 }
 

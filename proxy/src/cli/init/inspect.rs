@@ -4,22 +4,26 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::account::assessment::{Observed, Options, Survey, assess};
 use bindproxy_core::account::{Directory, Lockout, controller};
 use bindproxy_help_desk::api::{CheckFinding, CheckReport, CheckResult};
 use bindproxy_help_desk::text;
+use bindproxy_status::Safety;
 use bindproxy_terminal::{explanation, safe};
 
 use super::error::InitError;
-use super::host_file;
 use super::inputs::Inputs;
 use super::setup::{self, Setup, Tracking};
 use super::trust::Server;
+use super::{base_dns, host_file};
 use crate::admin::connectivity::accounts_of;
+use crate::admin::omitted_suffixes::{self, OmittedSuffix};
 use crate::cli::connectivity;
 use crate::config::{self, DirectoryLogin, Loaded};
 use crate::metrics::Metrics;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::reader::{ReadError, is_patient};
+use crate::upstream::safety;
 use crate::upstream::server::permits::Permits;
 use crate::upstream::unpooled_reads::{self, InquiryError};
 use crate::worker::settings::Settings;
@@ -30,10 +34,13 @@ pub(super) struct Inspection {
     pub(super) setup: Setup,
     /// What `check --connect` reports about this setup.
     pub(super) report: CheckReport,
+    /// The effect of an old password at the worst server. `None` if no server could be surveyed.
+    pub(super) safety: Option<Safety>,
+    pub(super) directories: Vec<Directory>,
 }
 
 enum Surveyed {
-    Known { directory: Arc<Directory>, is_readable: bool },
+    Known { directory: Arc<Directory>, is_readable: bool, omitted: Vec<OmittedSuffix> },
     RejectsAnonymous,
     Unsupported,
 }
@@ -41,9 +48,17 @@ enum Surveyed {
 impl Surveyed {
     fn directory(&self) -> Option<&Directory> {
         match self {
-            Self::Known { directory, is_readable: _ } => Some(directory),
+            Self::Known { directory, .. } => Some(directory),
             Self::RejectsAnonymous | Self::Unsupported => None,
         }
+    }
+
+    /// Returns all suffixes if the default ones omit accounts. Those that show none are included too, because the proxy
+    /// does not report invisible accounts outside of `baseDNs`.
+    fn all_suffixes(&self) -> Option<Vec<String>> {
+        let Self::Known { directory, is_readable: _, omitted } = self else { return None };
+        let all = directory.base_dns.iter().chain(omitted.iter().map(|it| &it.dn));
+        omitted.iter().any(|it| it.shows_accounts).then(|| all.cloned().collect())
     }
 }
 
@@ -53,37 +68,60 @@ pub(super) async fn inspect(
     servers: Vec<Server>,
     login: Option<DirectoryLogin>,
 ) -> Result<Inspection, InitError> {
-    let mut setup =
-        Setup { inputs, servers, login, tracking: Tracking::Readable, kind: None, base_dns: Vec::new(), lockout: None };
-    let surveys = survey(dialer, &setup).await?;
+    let mut setup = Setup {
+        written_base_dns: inputs.base_dns.clone(),
+        inputs,
+        servers,
+        login,
+        tracking: Tracking::Readable,
+        kind: None,
+        base_dns: Vec::new(),
+        lockout: None,
+        has_unknown_policy: false,
+    };
+    let mut surveys = survey(dialer, &setup).await?;
+    if let Some(bases) = surveys.iter().find_map(Surveyed::all_suffixes).filter(|_| setup.written_base_dns.is_empty()) {
+        setup.written_base_dns = bases;
+        surveys = survey(dialer, &setup).await?;
+    }
     let mut surveyed: Vec<(Server, Surveyed)> = setup.servers.drain(..).zip(surveys).collect();
     surveyed.sort_by_key(|(_, survey)| survey.directory().map_or(1, setup::rank));
     let (servers, surveys): (Vec<_>, Vec<_>) = surveyed.into_iter().unzip();
     let directories = || surveys.iter().filter_map(Surveyed::directory);
     setup.servers = servers;
-    setup.tracking = tracking(&surveys, setup.login.is_some());
+    setup.tracking = tracking(&surveys, &setup);
     setup.login.take_if(|_| !setup.tracking.is_configured());
     setup.kind = directories().next().map(|directory| directory.kind);
     setup.base_dns = directories().next().map(|directory| directory.base_dns.clone()).unwrap_or_default();
     setup.lockout = directories().filter_map(|directory| directory.lockout).reduce(Lockout::strictest);
+    setup.has_unknown_policy = directories().any(Directory::has_unknown_policy);
 
     let mut report = check(dialer, &setup).await?;
     report.findings.extend(directories().next().and_then(unlisted_pdc_emulator));
-    Ok(Inspection { setup, report })
+    let settings = trial_settings(&setup)?;
+    // The report says what applies once shadow mode is disabled.
+    let options = Options { in_shadow: false, ..safety::options(&settings.targets) };
+    let safety = Safety::worst(directories().map(|it| assess(&options, Survey::Known(it), Observed::default())));
+    Ok(Inspection { setup, report, safety, directories: directories().cloned().collect() })
 }
 
 /// Surveys one server after the other, and stops at the first error. In parallel, an incorrect password of the service
 /// account would fail once at each server, and could lock that account.
 async fn survey(dialer: &Dialer, setup: &Setup) -> Result<Vec<Surveyed>, InitError> {
-    let settings = Settings::build(&trial_configuration(setup)?, &Metrics::new(&[], &[]), None)
-        .map_err(|error| InitError::Input(error.to_string()))?;
+    let settings = trial_settings(setup)?;
     let mut surveys = Vec::new();
     for target in settings.targets.iter() {
         let (Some(reader), Some(permit)) = (&settings.targets.reader, Permits::new(1).try_take()) else {
             return Err(InitError::Failed("the account state cannot be inspected".to_owned()));
         };
         surveys.push(match unpooled_reads::survey(dialer, target, permit, reader, TIME_LIMIT).await {
-            Ok(directory) => Surveyed::Known { is_readable: reader.access_to(&directory).is_readable(), directory },
+            Ok(directory) => {
+                for base in &setup.inputs.base_dns {
+                    base_dns::verify(dialer, target, reader, &directory, base, TIME_LIMIT).await?;
+                }
+                let omitted = omitted_suffixes::find(dialer, target, reader, &directory, TIME_LIMIT).await;
+                Surveyed::Known { is_readable: reader.access_to(&directory).is_readable(), directory, omitted }
+            }
             Err(InquiryError::Read(ReadError::AnonymousRefused)) => Surveyed::RejectsAnonymous,
             Err(InquiryError::Read(ReadError::UnknownDirectory | ReadError::Lightweight)) => Surveyed::Unsupported,
             Err(error) => return Err(InitError::Failed(format!("{}: {}", target.endpoint, explain(&error)))),
@@ -107,11 +145,13 @@ fn explain(error: &InquiryError) -> String {
     }
 }
 
-fn tracking(surveys: &[Surveyed], has_account: bool) -> Tracking {
+fn tracking(surveys: &[Surveyed], setup: &Setup) -> Tracking {
+    let has_account = setup.login.is_some();
+    let may_show_more = !has_account && setup.servers.iter().any(|server| server.hides_root);
     let is_readable = |survey: &Surveyed| matches!(survey, Surveyed::Known { is_readable: true, .. });
     if surveys.iter().all(is_readable) {
         Tracking::Readable
-    } else if surveys.iter().all(|survey| matches!(survey, Surveyed::Unsupported)) {
+    } else if !may_show_more && surveys.iter().all(|survey| matches!(survey, Surveyed::Unsupported)) {
         Tracking::Unsupported
     } else if has_account {
         Tracking::NeedsRights
@@ -149,6 +189,11 @@ fn unlisted_pdc_emulator(preferred: &Directory) -> Option<CheckFinding> {
     Some(CheckFinding::warning("PDC emulator".to_owned(), &message))
 }
 
+fn trial_settings(setup: &Setup) -> Result<Arc<Settings>, InitError> {
+    Settings::build(&trial_configuration(setup)?, &Metrics::new(&[], &[]), None)
+        .map_err(|error| InitError::Input(error.to_string()))
+}
+
 /// Loads the part of the configuration that concerns the directory. The password stays in memory, so an interrupted
 /// run leaves no secret behind.
 fn trial_configuration(setup: &Setup) -> Result<Loaded, InitError> {
@@ -160,7 +205,7 @@ fn trial_configuration(setup: &Setup) -> Result<Loaded, InitError> {
     let mut lines = vec!["listeners: [{name: ldap, address: \"127.0.0.1:3389\"}]".to_owned()];
     lines.extend(host_file::upstream_lines(setup));
     if setup.tracking.is_configured() {
-        lines.push(format!("directory: {{{}}}", setup.base_dns_option().unwrap_or_default()));
+        lines.push(format!("directory: {{{}}}", setup.directory_options().join(", ")));
     }
     if is_patient() {
         lines.push("upstreamPolicy: {connectTimeoutSeconds: 60, requestTimeoutSeconds: 60}".to_owned());

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::host_file;
-use super::inputs::InputFile;
+use super::inputs::{InputFile, ServerTls};
 use super::output::{NewFile, Output, Secrecy, manifest_file};
 use super::quote;
 use super::setup::{self, CA_FILE, CERTIFICATE_FILE, KEY_FILE, PASSWORD_FILE, Setup, Tracking};
@@ -16,9 +16,9 @@ pub(super) fn files(setup: &Setup, name: &str) -> Vec<NewFile> {
         files.extend(host_file::password_file(setup));
     }
     if let Some(tls) = &setup.inputs.server_tls {
-        for (copy, file) in [(CERTIFICATE_FILE, &tls.certificate), (KEY_FILE, &tls.key)] {
-            if rereadable(file).is_none() {
-                files.push(NewFile::new(copy, &file.contents, Secrecy::Secret));
+        for ((copy, original), pem) in tls_files(tls, name).into_iter().zip([&tls.certificate_pem, &*tls.key_pem]) {
+            if original.is_none() {
+                files.push(NewFile::new(&copy, pem.as_bytes(), Secrecy::Secret));
             }
         }
     }
@@ -30,6 +30,15 @@ pub(super) fn files(setup: &Setup, name: &str) -> Vec<NewFile> {
 fn rereadable(file: &InputFile) -> Option<&Path> {
     let is_descriptor = ["/dev/stdin", "/dev/fd", "/proc"].iter().any(|prefix| file.path.starts_with(prefix));
     (file.path.is_file() && !is_descriptor).then_some(&file.path)
+}
+
+/// Returns the name for a copy of the certificate and of the key, and each original if kubectl can use it. It reads only
+/// PEM. A converted copy has its own name, because the original may be in the same folder.
+fn tls_files<'a>(tls: &'a ServerTls, name: &str) -> [(String, Option<&'a Path>); 2] {
+    [(&tls.certificate, CERTIFICATE_FILE, "crt"), (&tls.key, KEY_FILE, "key")].map(|(file, copy, extension)| {
+        let is_pem = file.contents.split(|byte| *byte == b'\n').any(|line| line.starts_with(b"-----BEGIN "));
+        if is_pem { (copy.to_owned(), rereadable(file)) } else { (format!("{name}-tls.{extension}"), None) }
+    })
 }
 
 fn original_password(setup: &Setup) -> Option<&Path> {
@@ -55,7 +64,7 @@ fn manifest(setup: &Setup, name: &str) -> Vec<String> {
     }));
     let credentials = format!("credentialsSecretRef: {{name: {name}-reader}}");
     let options: Vec<String> =
-        setup.login.as_ref().map(|_| credentials.clone()).into_iter().chain(setup.base_dns_option()).collect();
+        setup.login.as_ref().map(|_| credentials.clone()).into_iter().chain(setup.directory_options()).collect();
     spec.push(match setup.tracking {
         Tracking::Readable | Tracking::NeedsRights => format!("directory: {{{}}}", options.join(", ")),
         Tracking::NeedsAccount => format!("# directory: {{{credentials}}}"),
@@ -108,11 +117,9 @@ pub(super) fn next_steps(setup: &Setup, name: &str, output: &Output) -> Vec<Stri
         ));
     }
     if let Some(tls) = &setup.inputs.server_tls {
-        commands.push(format!(
-            "kubectl create secret tls {name}-tls --cert={} --key={}",
-            quote::shell_path(&path_of(rereadable(&tls.certificate), CERTIFICATE_FILE)),
-            quote::shell_path(&path_of(rereadable(&tls.key), KEY_FILE))
-        ));
+        let [certificate, key] =
+            tls_files(tls, name).map(|(copy, original)| quote::shell_path(&path_of(original, &copy)));
+        commands.push(format!("kubectl create secret tls {name}-tls --cert={certificate} --key={key}"));
     }
     commands.push(format!("kubectl apply --filename={}", quote::shell_path(&manifest)));
     commands.push(format!("kubectl wait --for=condition=Ready bindproxy/{name} --timeout=3m"));

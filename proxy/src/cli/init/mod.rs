@@ -4,6 +4,7 @@
 //! connection, and every server is trusted before the password is read.
 
 mod arguments;
+mod base_dns;
 mod error;
 mod host_file;
 mod inputs;

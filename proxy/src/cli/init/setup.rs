@@ -7,6 +7,7 @@ use bindproxy_help_desk::words;
 
 use super::inputs::{Ca, Inputs};
 use super::quote;
+use super::servers::Place;
 use super::trust::{Server, Verification};
 use crate::config::{Cache, CacheMode, DirectoryLogin, UpstreamTlsMode};
 
@@ -35,8 +36,11 @@ pub(super) struct Setup {
     /// `None` if the directory is of an unsupported kind, or does not show its kind.
     pub(super) kind: Option<Kind>,
     pub(super) base_dns: Vec<String>,
+    /// `directory.baseDNs`. It is empty if the directory's default is sufficient.
+    pub(super) written_base_dns: Vec<String>,
     /// The strictest policy that could be read.
     pub(super) lockout: Option<Lockout>,
+    pub(super) has_unknown_policy: bool,
 }
 
 /// Whether the proxy can read the state of accounts.
@@ -84,10 +88,14 @@ impl Setup {
         lines
     }
 
-    /// Returns the option `baseDNs`, if the user has given any.
-    pub(super) fn base_dns_option(&self) -> Option<String> {
-        let quoted: Vec<String> = self.inputs.base_dns.iter().map(|base| quote::yaml(base)).collect();
-        (!quoted.is_empty()).then(|| format!("baseDNs: [{}]", quoted.join(", ")))
+    /// Returns the options of the section `directory`, except for the service account.
+    pub(super) fn directory_options(&self) -> Vec<String> {
+        let quoted: Vec<String> = self.written_base_dns.iter().map(|base| quote::yaml(base)).collect();
+        let bases = (!quoted.is_empty()).then(|| format!("baseDNs: [{}]", quoted.join(", ")));
+        bases
+            .into_iter()
+            .chain(self.inputs.passes_through.then(|| "passThroughAuthentication: true".to_owned()))
+            .collect()
     }
 
     /// Returns the list `upstreams`. `trust_option` returns the option that names the CA or the pinned certificate.
@@ -95,12 +103,18 @@ impl Setup {
         let mut lines = vec!["upstreams:".to_owned()];
         for (position, server) in self.servers.iter().enumerate() {
             lines.push(format!("- name: {}", quote::yaml(&server.url.name)));
-            lines.push(format!("  host: {}", quote::yaml(&server.url.place.host)));
-            lines.push(format!("  port: {}", server.url.place.port));
+            match &server.url.place {
+                Place::Network(place) => {
+                    lines.push(format!("  host: {}", quote::yaml(&place.host)));
+                    lines.push(format!("  port: {}", place.port));
+                }
+                Place::Socket(path) => lines.push(format!("  socket: {}", quote::yaml(&path.to_string_lossy()))),
+            }
             if position > 0 {
                 lines.push("  priority: 1  # used only while the first server is down".to_owned());
             }
             let mode = match server.url.mode {
+                _ if matches!(server.url.place, Place::Socket(_)) => continue,
                 UpstreamTlsMode::Disabled => "Disabled",
                 UpstreamTlsMode::StartTLS => "StartTLS",
                 UpstreamTlsMode::LDAPS => "LDAPS",
@@ -126,7 +140,16 @@ impl Setup {
         if !self.base_dns.is_empty() {
             facts.push(("Base DNs", self.base_dns.join("; ")));
         }
-        facts.push(("Lockout policy", describe(self.lockout)));
+        let policy = match self.lockout {
+            Some(Lockout::Never) if self.has_unknown_policy => {
+                "unknown, because the directory hides a policy".to_owned()
+            }
+            Some(_) if self.has_unknown_policy => {
+                format!("{}; a hidden policy may be stricter", describe(self.lockout))
+            }
+            Some(_) | None => describe(self.lockout),
+        };
+        facts.push(("Lockout policy", policy));
         facts
     }
 

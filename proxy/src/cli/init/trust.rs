@@ -1,20 +1,24 @@
 //! Connects to each server without a password, and decides how its certificate is verified.
 
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_terminal::{explanation, safe};
+use futures_util::future::join_all;
 use rustls::pki_types::CertificateDer;
 
 use super::error::InitError;
 use super::inputs::Inputs;
-use super::servers::ServerUrl;
+use super::servers::{Place, ServerUrl};
 use crate::cli::standalone;
+use crate::codec::search::Entry;
 use crate::config::{KeyExchange, TlsVersion, UpstreamTlsMode, server_name_of};
 use crate::tls::{self, Presented, Sha256Fingerprint, TlsFault, Trust};
 use crate::upstream::check::CheckError;
 use crate::upstream::connection::connect::{ConnectError, Dialer};
-use crate::upstream::server::TargetTls;
+use crate::upstream::server::{TargetAddress, TargetTls};
 
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 
@@ -22,47 +26,45 @@ const TIME_LIMIT: Duration = Duration::from_secs(10);
 pub(super) struct Server {
     pub(super) url: ServerUrl,
     pub(super) verification: Verification,
+    /// True if anonymous clients cannot read its rootDSE.
+    pub(super) hides_root: bool,
+    /// The addresses of its name whose certificates could not be verified, because they did not respond.
+    pub(super) unreached: Vec<SocketAddr>,
 }
 
 pub(super) enum Verification {
     Cleartext,
     SystemStore,
     CaFile,
-    /// With the certificate in PEM format.
+    /// With the certificates in PEM format.
     Pinned(String),
+}
+
+/// One machine behind a server's name.
+struct Machine {
+    endpoint: TargetAddress,
+    certificate: CertificateDer<'static>,
 }
 
 pub(super) async fn verify(dialer: &Dialer, inputs: &Inputs) -> Result<Vec<Server>, InitError> {
     let mut servers = Vec::new();
     let mut unused_pins = inputs.pins.clone();
     for url in &inputs.servers {
-        let presented = match url.mode {
-            UpstreamTlsMode::Disabled => None,
-            UpstreamTlsMode::StartTLS | UpstreamTlsMode::LDAPS => Some(presented_certificate(dialer, url).await?),
-        };
-        let fingerprint = presented.as_ref().map(Sha256Fingerprint::of);
-        unused_pins.retain(|pin| Some(*pin) != fingerprint);
-        let (verification, trust) = match (&presented, &inputs.ca) {
-            (None, _) => (Verification::Cleartext, None),
-            (Some(certificate), _) if fingerprint.is_some_and(|it| inputs.pins.contains(&it)) => {
-                (Verification::Pinned(tls::to_pem(certificate)), Some(Trust::Pinned(vec![certificate.clone()])))
-            }
-            (Some(_), Some(ca)) => (Verification::CaFile, Some(Trust::Authorities(ca.roots.clone()))),
-            (Some(certificate), None) => {
-                let roots = tls::system_roots()
-                    .map_err(|error| untrusted(url, inputs, certificate, &error.to_string(), ADD_CA))?;
-                (Verification::SystemStore, Some(Trust::Authorities(roots)))
-            }
-        };
-        if let Err(error) = read_root(dialer, url, trust).await? {
-            return Err(match (&error, &presented) {
-                (CheckError::Connect(ConnectError::Tls(fault)), Some(certificate)) => {
-                    untrusted(url, inputs, certificate, &fault.to_string(), fix_of(fault))
-                }
-                _ => unreachable_server(url, &error),
+        if url.mode == UpstreamTlsMode::Disabled {
+            let root = read_root(dialer, url, url.place.endpoint(), None).await?;
+            let hides_root = is_hidden(root.map_err(|error| unreachable_server(url, &error))?.as_ref());
+            servers.push(Server {
+                url: url.clone(),
+                verification: Verification::Cleartext,
+                hides_root,
+                unreached: Vec::new(),
             });
+            continue;
         }
-        servers.push(Server { url: url.clone(), verification });
+        let (machines, unreached) = machines(dialer, url).await?;
+        unused_pins.retain(|pin| machines.iter().all(|it| Sha256Fingerprint::of(&it.certificate) != *pin));
+        let (verification, hides_root) = verify_machines(dialer, url, &machines, inputs).await?;
+        servers.push(Server { url: url.clone(), verification, hides_root, unreached });
     }
     match unused_pins.first() {
         Some(pin) => Err(InitError::Input(format!(
@@ -72,69 +74,172 @@ pub(super) async fn verify(dialer: &Dialer, inputs: &Inputs) -> Result<Vec<Serve
     }
 }
 
-/// Starts a handshake only to see the certificate. The handshake fails, so nothing is sent over it.
-async fn presented_certificate(dialer: &Dialer, url: &ServerUrl) -> Result<CertificateDer<'static>, InitError> {
-    let presented = Arc::new(Presented::default());
-    let result = read_root(dialer, url, Some(Trust::Nothing(presented.clone()))).await?;
-    match (presented.certificate(), result) {
-        (Some(certificate), _) => Ok(certificate.clone()),
-        (None, Err(error)) => Err(unreachable_server(url, &error)),
-        (None, Ok(())) => Err(InitError::Failed(format!("{} presents no certificate", url.place))),
+fn is_hidden(root: Option<&Entry>) -> bool {
+    root.is_none_or(|root| root.attributes.is_empty())
+}
+
+/// Returns the certificate at each address of the server, and the addresses that show none. Each handshake fails, so
+/// nothing is sent over it.
+async fn machines(dialer: &Dialer, url: &ServerUrl) -> Result<(Vec<Machine>, Vec<SocketAddr>), InitError> {
+    let addresses = dialer.addresses(&standalone::target(url.place.endpoint(), None), TIME_LIMIT).await;
+    let addresses = addresses.map_err(|error| unreachable_server(url, &CheckError::Connect(error)))?;
+    let asked = addresses.iter().filter_map(|it| it.socket).map(async |socket| {
+        let (endpoint, presented) =
+            (TargetAddress::Address(socket.ip(), socket.port()), Arc::new(Presented::default()));
+        let result = read_root(dialer, url, endpoint.clone(), Some(Trust::Nothing(presented.clone()))).await;
+        (socket, presented.certificate().map(|it| Machine { endpoint, certificate: it.clone() }), result)
+    });
+    let (mut machines, mut unreached, mut first_error) = (Vec::new(), Vec::new(), None);
+    for (socket, machine, result) in join_all(asked).await {
+        let error = result?.err();
+        match machine {
+            Some(machine) => machines.push(machine),
+            None => {
+                first_error = first_error.or(error);
+                // Many servers listen on only one of the addresses of `localhost`.
+                unreached.extend((!socket.ip().is_loopback()).then_some(socket));
+            }
+        }
     }
+    match first_error {
+        _ if !machines.is_empty() => Ok((machines, unreached)),
+        Some(error) => Err(unreachable_server(url, &error)),
+        None => Err(InitError::Failed(format!("{} presents no certificate", url.place))),
+    }
+}
+
+/// An upstream has either pins or CAs, so one pinned machine makes all others need a pin too. Also returns true if the
+/// rootDSE is hidden.
+async fn verify_machines(
+    dialer: &Dialer,
+    url: &ServerUrl,
+    machines: &[Machine],
+    inputs: &Inputs,
+) -> Result<(Verification, bool), InitError> {
+    let mut pinned: Vec<CertificateDer<'static>> = Vec::new();
+    for Machine { endpoint: _, certificate } in machines {
+        if inputs.pins.contains(&Sha256Fingerprint::of(certificate)) && !pinned.contains(certificate) {
+            pinned.push(certificate.clone());
+        }
+    }
+    let (verification, trust) = match &inputs.ca {
+        _ if !pinned.is_empty() => {
+            (Verification::Pinned(pinned.iter().map(tls::to_pem).collect()), Ok(Trust::Pinned(pinned)))
+        }
+        Some(ca) => (Verification::CaFile, Ok(Trust::Authorities(ca.roots.clone()))),
+        None => (Verification::SystemStore, tls::system_roots().map(Trust::Authorities)),
+    };
+    let (mut rejections, mut hides_root) = (Vec::new(), false);
+    for machine in machines {
+        let (cause, fix) = match &trust {
+            Err(error) => (error.to_string(), Fix::Advice(ADD_CA)),
+            Ok(trust) => match read_root(dialer, url, machine.endpoint.clone(), Some(trust.clone())).await? {
+                Ok(root) => {
+                    hides_root |= is_hidden(root.as_ref());
+                    continue;
+                }
+                Err(CheckError::Connect(ConnectError::Tls(fault))) => (fault.to_string(), Fix::of(&fault)),
+                Err(error) => return Err(unreachable_server(url, &error)),
+            },
+        };
+        rejections.push((machine, cause, fix));
+    }
+    if rejections.is_empty() {
+        return Ok((verification, hides_root));
+    }
+    let now = i64::try_from(dialer.clock.since_1970().as_secs()).unwrap_or(i64::MAX);
+    let needs_pins = rejections.iter().any(|(it, _, fix)| fix.allows_pin() || tls::needs_pin(&it.certificate, now));
+    let mut lines = Vec::new();
+    for (machine, cause, _) in &rejections {
+        let address = if machines.len() > 1 { format!(" at {}", machine.endpoint) } else { String::new() };
+        lines.push(untrusted(&format!("{}{address}", url.place), inputs, &machine.certificate, cause));
+    }
+    lines.extend(rejections.first().map(|(_, _, Fix::Advice(advice) | Fix::AdviceOrPin(advice))| (*advice).to_owned()));
+    lines.extend(needs_pins.then(|| pin_offer(machines)));
+    Err(InitError::Failed(lines.join("\n")))
 }
 
 async fn read_root(
     dialer: &Dialer,
     url: &ServerUrl,
+    endpoint: TargetAddress,
     trust: Option<Trust>,
-) -> Result<Result<(), CheckError>, InitError> {
+) -> Result<Result<Option<Entry>, CheckError>, InitError> {
     let invalid = |error: &dyn std::fmt::Display| InitError::Input(format!("{}: {error}", url.place));
     let encryption = match trust {
         Some(trust) => Some(TargetTls {
             start_tls: url.mode == UpstreamTlsMode::StartTLS,
             config: tls::client_config(trust, TlsVersion::V12, KeyExchange::PostQuantum, None)
                 .map_err(|error| invalid(&error))?,
-            server_name: server_name_of(&url.place.host).map_err(|error| invalid(&error))?,
+            server_name: server_name_of(url.place.host()).map_err(|error| invalid(&error))?,
         }),
         None => None,
     };
-    Ok(standalone::read_root(dialer, &url.place, encryption, TIME_LIMIT).await.map(drop))
+    Ok(standalone::read_root(dialer, endpoint, encryption, TIME_LIMIT).await)
 }
 
 const ADD_CA: &str = "Pass the certificate of the CA that issued it with --ca-file.";
 
-fn fix_of(fault: &TlsFault) -> &'static str {
-    match fault {
-        TlsFault::UnknownAuthority { .. } | TlsFault::AuthoritySignature { .. } => ADD_CA,
-        TlsFault::OtherName { names, .. } if !names.is_empty() => "Use one of the certificate's names in the URL.",
-        TlsFault::Expired(_) | TlsFault::AuthorityNotValid { .. } => "Renew the certificate on the server.",
-        TlsFault::NotYetValid(_) => "Correct the clock of this host or of the server.",
-        _ => "Install a certificate from your CA on the server, and pass the CA's certificate with --ca-file.",
+pub(super) const PIN_WARNING: &str = "With a pin, all logins fail when the certificate is renewed, which Windows does by \
+    itself about six weeks before it expires.";
+
+enum Fix {
+    Advice(&'static str),
+    /// No CA file can make this certificate work.
+    AdviceOrPin(&'static str),
+}
+
+impl Fix {
+    fn of(fault: &TlsFault) -> Self {
+        match fault {
+            TlsFault::UnknownAuthority { .. } | TlsFault::AuthoritySignature { .. } => Self::Advice(ADD_CA),
+            TlsFault::OtherName { names, .. } if !names.is_empty() => {
+                Self::Advice("Use one of the certificate's names in the URL.")
+            }
+            TlsFault::NotYetValid(_) => Self::Advice("Correct the clock of this host or of the server."),
+            TlsFault::NotPinned { .. } => Self::AdviceOrPin("All addresses of one name must use either pins or a CA."),
+            TlsFault::Expired(_) | TlsFault::AuthorityNotValid { .. } => {
+                Self::AdviceOrPin("Renew the certificate on the server.")
+            }
+            _ => Self::AdviceOrPin(
+                "Install a certificate from your CA on the server, and pass the CA's certificate with --ca-file.",
+            ),
+        }
+    }
+
+    fn allows_pin(&self) -> bool {
+        matches!(self, Self::AdviceOrPin(_))
     }
 }
 
-fn untrusted(url: &ServerUrl, inputs: &Inputs, certificate: &CertificateDer<'_>, cause: &str, fix: &str) -> InitError {
+fn untrusted(place: &str, inputs: &Inputs, certificate: &CertificateDer<'_>, cause: &str) -> String {
     let (subject, issuer) = tls::subject_and_issuer(certificate).unwrap_or_default();
     let fingerprint = Sha256Fingerprint::of(certificate);
     let mismatch = if inputs.pins.is_empty() { "" } else { " (not one of those given with --pin-sha256)" };
-    InitError::Failed(format!(
+    format!(
         "{place} is not trusted, so no password was sent: {cause}\n\
          \x20 Subject:             {subject}\n\
          \x20 Issuer:              {issuer}\n\
-         \x20 SHA-256 fingerprint: {fingerprint}{mismatch}\n\
-         {fix}\n\
-         To pin this certificate instead, first compare the fingerprint with the output of `openssl x509 -in \
-         CERTIFICATE -noout -fingerprint -sha256` on the server. If they are equal, add:\n\
-         \x20 --pin-sha256 {fingerprint}",
-        place = url.place,
+         \x20 SHA-256 fingerprint: {fingerprint}{mismatch}",
         cause = explanation(cause),
         subject = safe(&subject),
         issuer = safe(&issuer),
-    ))
+    )
+}
+
+fn pin_offer(machines: &[Machine]) -> String {
+    let options: BTreeSet<String> =
+        machines.iter().map(|it| format!("  --pin-sha256 {}", Sha256Fingerprint::of(&it.certificate))).collect();
+    format!(
+        "Until then, you can pin the certificate. {PIN_WARNING} First compare each fingerprint with the output of `openssl \
+         x509 -in CERTIFICATE -noout -fingerprint -sha256` on the server. If they are equal, add:\n{}",
+        Vec::from_iter(options).join("\n")
+    )
 }
 
 fn unreachable_server(url: &ServerUrl, error: &CheckError) -> InitError {
     let fix = match (error, url.mode) {
+        _ if matches!(url.place, Place::Socket(_)) => "check the path, and that the server listens on it".to_owned(),
         (CheckError::Connect(ConnectError::Resolve(_)), _) => "correct the host name".to_owned(),
         (CheckError::Connect(error), _) if error.is_unreached() => {
             "check the host, the port, and the firewall, and that the server is running".to_owned()

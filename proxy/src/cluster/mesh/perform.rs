@@ -129,6 +129,10 @@ impl Mesh {
     /// Publishes the state of the members in the metrics and the admin API.
     fn show_members(&self) {
         let peers = roster::of(&self.node.borrow());
+        let before = roster::key_warning(&self.handle.peers());
+        if let Some(warning) = roster::key_warning(&peers).filter(|it| Some(it) != before.as_ref()) {
+            tracing::warn!("{warning}");
+        }
         self.process.host.members_changed(&peers);
         self.handle.set_peers(peers);
         self.publish_report();

@@ -70,9 +70,11 @@ pub struct Pin {
 }
 
 impl Pin {
-    /// Returns true shortly before the certificate expires, when somebody is likely to renew it. One that has expired and
-    /// is still in use, such as the one that Samba makes for itself, may stay for years.
+    /// Returns true from half of the certificate's lifetime, because automatic renewal comes long before the end. One that
+    /// has expired and is still in use, such as the one that Samba makes for itself, may stay for years.
     pub fn is_due_for_renewal(&self, now_unix: i64) -> bool {
-        (0..EXPIRY_NOTICE_SECONDS).contains(&self.validity.not_after_unix.saturating_sub(now_unix))
+        let tls::Validity { not_before_unix, not_after_unix, .. } = self.validity;
+        let notice = EXPIRY_NOTICE_SECONDS.max(not_after_unix.saturating_sub(not_before_unix) / 2);
+        (0..notice).contains(&not_after_unix.saturating_sub(now_unix))
     }
 }

@@ -219,7 +219,7 @@ impl Site {
             text += &format!("directory: {{bindDN: '{SERVICE_ACCOUNT}', passwordFile: password}}\n");
         }
         if self.has_soft_lockout {
-            text += "softLockout: {}\nlockoutPolicy: {threshold: 5, windowSeconds: 1800}\n";
+            text += "softLockout: {}\nlockoutPolicy: {maxFailures: 5, windowSeconds: 1800, lockoutSeconds: 1800}\n";
         }
         text
     }

@@ -24,6 +24,7 @@ use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Ticket, await_e
 use crate::metrics::{BindDecision, BindResult};
 use crate::refusal::{ErrorAnswer, Refusal};
 use crate::upstream::health::address::Observation;
+use crate::upstream::reader::obstacle_in;
 use crate::upstream::select::affinity::NameHash;
 
 /// If nobody holds an account's lock, even another member grants it within this time. A bind keeps its connection for
@@ -179,6 +180,23 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             exchange.measure_clock(sample);
         }
         self.report_suspicious_refusal();
+        self.report_gaps(outcome);
+    }
+
+    /// Reports what the answer shows about accounts that the proxy does not protect.
+    fn report_gaps(&self, outcome: &BindOutcome) {
+        let Some((answer, _)) = &self.answer else { return };
+        let name = self.exchange.request.name();
+        if let Some(sign) = outcome.invisible {
+            self.exchange.session.worker.with_settings(|settings| {
+                if let Some(reader) = &settings.targets.reader {
+                    reader.note_invisible_login(&answer.upstream, name, sign);
+                }
+            });
+        }
+        if let Some((target, _)) = answer.refused_at.as_ref().filter(|_| outcome.is_uncached_rejection) {
+            target.answers.note_real_account(name, |verdict| obstacle_in(verdict).is_none());
+        }
     }
 
     fn report_success_to_login_queue(&mut self, sent_at: ProcessTick) {

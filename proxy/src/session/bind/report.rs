@@ -15,7 +15,7 @@ use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
 use crate::refusal::Denial;
 use crate::session::Session;
-use crate::upstream::reader::obstacle_in;
+use crate::upstream::reader::{is_about_account, obstacle_in};
 
 /// How Active Directory and FreeIPA say that an account is locked.
 const LOCKED_DIAGNOSTICS: [&[u8]; 3] = [b"data 775", b"Too many failed logins", b"Entry permanently locked"];
@@ -103,8 +103,13 @@ impl<'a> BindReport<'a> {
         if shows_lock(verdict) {
             shared.metrics.upstream_lockout_seen();
         }
+        let is_unexplained = || {
+            bind.method() == Method::Password
+                && is_about_account(verdict)
+                && shared.gate.cache().classify(verdict) == VerdictClass::NotAboutPassword
+        };
         if bind.method() != Method::Unreadable
-            && let Some(obstacle) = obstacle_in(verdict)
+            && let Some(obstacle) = obstacle_in(verdict).or_else(|| is_unexplained().then_some(Obstacle::Unknown))
         {
             shared.gate.record_blocked(bind.name(), self.session.source, obstacle);
         }

@@ -47,7 +47,7 @@ pub(in crate::status_page) fn logins(status: &StatusReport, spraying: Option<Spr
                         span.tag.warn { "Old" }
                     }
                 }
-                @for warning in &status.warnings {
+                @for warning in status.warnings.iter().chain(status.notes.iter().filter(|_| status.lockout.is_some_and(Safety::is_at_risk))) {
                     li { span { "bindproxy" } span.soft { (warning) } span.tag.warn { "Warning" } }
                 }
             }

@@ -67,6 +67,7 @@ fn row(account: &LockedAccount) -> Markup {
             }
             td data-l="Opens" {
                 @match account.locked_for_seconds {
+                    _ if account.lock_end_unknown => "not known",
                     Some(seconds) => { "in " (words::length(seconds)) small { "or by an administrator" } }
                     None if account.disabled || account.max_failures.is_some() => "by an administrator only",
                     None => "not known",

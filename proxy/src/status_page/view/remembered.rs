@@ -77,6 +77,8 @@ fn state(account: &AccountReport) -> Markup {
         held_back,
         unsure,
         lock_hidden,
+        lock_may_be_over,
+        lock_end_unknown: _,
         locked_until: _,
         locked_for_seconds: _,
         password_changed: _,
@@ -93,6 +95,7 @@ fn state(account: &AccountReport) -> Markup {
     } = account;
     html! {
         @if *disabled { span.tag.bad { "Disabled" } }
+        @else if *lock_may_be_over { span.tag.warn { "May be locked" } }
         @else if *locked { span.tag.bad { "Locked" } }
         @else if *account_expired { span.tag.bad { "Expired" } }
         @else if *must_change_password || *password_expired { span.tag.warn { "Password expired" } }

@@ -115,6 +115,7 @@ fn status(name: &str) -> StatusReport {
     };
     let member = |name: &str| MemberReport {
         unlisted: false,
+        different_key: false,
         name: name.to_owned(),
         state: MemberState::Alive,
         standing: MemberStanding::Joined,
@@ -124,6 +125,8 @@ fn status(name: &str) -> StatusReport {
     StatusReport {
         soft_lockout_limits: Vec::new(),
         warnings: Vec::new(),
+        notes: Vec::new(),
+        lockout: None,
         version: "0.1.0".to_owned(),
         config_hash: "abc".to_owned(),
         config_error: None,

@@ -1,28 +1,45 @@
 //! Tells administrators if the state of accounts can be read, and what to do if not.
 
+use bindproxy_core::account::assessment::{has_other_domains, worst_gap};
 use bindproxy_core::account::grant::Grantee;
-use bindproxy_core::account::{Directory, Kind, Unreadable, grant};
+use bindproxy_core::account::{Directory, Kind, Unreadable, grant, local_policies};
 use bindproxy_status::{Access, AccessReason, UnprotectedReason};
 
-use crate::config::{SoftLockout, UnresolvedNames};
+use crate::config::SoftLockout;
+
+const GLOBAL_CATALOG: &str = "this port is the global catalog, which lacks badPwdCount and the other attributes of the \
+    account state, so no access rule helps; use port 389 or 636";
 
 /// Returns the access that a survey has found out. `reader` is for the access rule to copy.
 pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLockout>) -> Access {
     let kind = directory.kind;
     let no_rights = |message| Access { reason: AccessReason::NoRights, message: Some(message) };
-    let gap = gap(directory, soft_lockout);
+    let gap = worst_gap(directory, soft_lockout);
     match (directory.readable, gap) {
         (Err(cause @ Unreadable::NoBase), _) => Access {
             reason: AccessReason::Failed,
             message: Some(format!("{cause}; put each full DN in quotes, as in ['dc=corp,dc=example']")),
         },
+        (Err(_), _) | (_, Some(UnprotectedReason::HiddenCounter | UnprotectedReason::HiddenChange))
+            if directory.is_global_catalog =>
+        {
+            no_rights(GLOBAL_CATALOG.to_owned())
+        }
         (Err(cause), _) => no_rights(format!("{cause}; {}", advice(cause, kind, reader))),
         // Without the soft lockout, no decision depends on the policy.
         (Ok(()), Some(gap @ UnprotectedReason::HiddenPolicy)) if soft_lockout.is_some() => {
             let advice = grant::policy_advice(kind, reader, !directory.policies.covers_default_policy());
             no_rights(format!("{gap}, so softLockout cannot follow it; {advice}"))
         }
-        (Ok(()), None | Some(UnprotectedReason::HiddenPolicy | UnprotectedReason::ReadOnlyController)) => {
+        (
+            Ok(()),
+            None
+            | Some(
+                UnprotectedReason::HiddenPolicy
+                | UnprotectedReason::ReadOnlyController
+                | UnprotectedReason::MaskedPolicy,
+            ),
+        ) => {
             let tracks = match kind {
                 Kind::DirectoryServer389 => directory.tracks_passwords,
                 Kind::OpenLdap | Kind::FreeIpa | Kind::ActiveDirectory | Kind::OpenDj => true,
@@ -30,7 +47,9 @@ pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLoc
             let mut remarks = Vec::from_iter((!tracks).then(|| untracked(soft_lockout)));
             remarks.extend(directory.is_read_only().then(|| read_only(soft_lockout)));
             remarks.extend(has_other_domains(directory, soft_lockout).then(other_domains));
+            remarks.extend(directory.masking_subtrees.iter().map(|subtree| masked(subtree)));
             remarks.extend(remarks_on_policies(directory, reader, soft_lockout));
+            remarks.extend(without_accounts(directory, reader));
             Access {
                 reason: if tracks { AccessReason::Readable } else { AccessReason::NotTracked },
                 message: (!remarks.is_empty()).then(|| remarks.join("; also, ")),
@@ -56,6 +75,7 @@ pub(super) fn advice(cause: Unreadable, kind: Kind, reader: &Grantee) -> String 
             "if directory.baseDNs is set, check that the accounts are below these DNs; otherwise access rules hide them: \
              {grant}"
         ),
+        Unreadable::OnlyDisabled => format!("if there are enabled accounts, access rules hide them: {grant}"),
         Unreadable::NoBase | Unreadable::Hidden(_) => grant,
     }
 }
@@ -90,32 +110,30 @@ fn other_domains() -> String {
     )
 }
 
-/// Returns true if each spelling of a name from another domain gets a budget of the soft lockout.
-pub(crate) fn has_other_domains(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> bool {
-    directory.gaps.contains(&UnprotectedReason::OtherDomains)
-        && soft_lockout.is_some_and(|it| it.unresolved_names == UnresolvedNames::Limit)
+fn without_accounts(directory: &Directory, reader: &Grantee) -> Option<String> {
+    let bases = directory.bases_without_accounts.join("; ");
+    let if_empty =
+        if directory.has_configured_bases { "stop listing it" } else { "list only the others in directory.baseDNs" };
+    (!bases.is_empty()).then(|| {
+        format!(
+            "no account is visible below the base DN {bases}, so any accounts there are not protected; if there are \
+             none, {if_empty}; otherwise {}",
+            grant::advice(directory.kind, reader)
+        )
+    })
 }
 
-/// Returns the worst reason why an account of the directory may be locked although the proxy reads it.
-pub(crate) fn gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> Option<UnprotectedReason> {
-    let rank = |gap: &UnprotectedReason| match gap {
-        UnprotectedReason::HiddenCounter
-        | UnprotectedReason::HiddenLock
-        | UnprotectedReason::HiddenChange
-        | UnprotectedReason::Unreadable
-        | UnprotectedReason::TooManyLogins => Some(0),
-        UnprotectedReason::HiddenPolicy => Some(1),
-        // It says nothing about the accounts of this directory.
-        UnprotectedReason::OtherDomains => None,
-        // Only the soft lockout needs the counter.
-        UnprotectedReason::ReadOnlyController => soft_lockout.map(|_| 2),
-    };
-    directory.gaps.iter().filter_map(|gap| Some((rank(gap)?, *gap))).min().map(|(_, gap)| gap)
+fn masked(subtree: &str) -> String {
+    format!(
+        "{}, so softLockout and `explain` go by the wrong policy; {}",
+        UnprotectedReason::MaskedPolicy,
+        local_policies::fix(subtree)
+    )
 }
 
 fn remarks_on_policies(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLockout>) -> Vec<String> {
     let mut remarks = Vec::new();
-    if let Some(gap @ UnprotectedReason::HiddenPolicy) = gap(directory, soft_lockout)
+    if let Some(gap @ UnprotectedReason::HiddenPolicy) = worst_gap(directory, soft_lockout)
         && directory.policies.covers_default_policy()
     {
         remarks.push(format!("{gap}; {}", grant::policy_advice(directory.kind, reader, false)));

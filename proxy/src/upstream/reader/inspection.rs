@@ -3,12 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::{DirectoryTime, Kind, policy_discovery, read};
+use bindproxy_core::account::{
+    AccountStatus, DirectoryTime, Kind, Unreadable, local_policies, own_expiry, policy_discovery, read, suffixes,
+};
 use bindproxy_status::UnprotectedReason;
 
 use super::inquiry::{Account, Inquiry};
 use super::to_recheck::Finding;
 use super::{MIN_TIME_LIMIT_SECONDS, ReadError};
+use crate::codec::dn::Dn;
 use crate::codec::name::FoldedName;
 use crate::codec::search::{Entry, Search};
 
@@ -34,15 +37,81 @@ impl Inquiry<'_> {
         }
         self.read_policies(root).await?;
         let sample = if depth == Depth::Full { policy_discovery::SAMPLE } else { 3 };
+        let mut without_accounts = Vec::new();
         for search in policy_discovery::samples(&self.directory, sample) {
-            self.read_sample(search).await?;
+            let base = search.base.clone();
+            if !self.read_sample(search).await? {
+                without_accounts.push(base);
+            }
         }
         self.recheck_accounts().await?;
         if depth == Depth::Full {
+            self.judge_bases(without_accounts).await?;
+            self.read_own_expiry().await?;
             self.follow_references().await?;
+            self.find_masked_policies().await?;
+            self.search_invisible_names().await;
         }
         policy_discovery::update_strictest_policy(Arc::make_mut(&mut self.directory));
         Ok(())
+    }
+
+    /// Returns true if an optional search cannot make the survey time out.
+    fn has_time_to_spare(&self) -> bool {
+        self.reader.left(self.deadline) >= TIME_FOR_A_SCAN
+    }
+
+    async fn judge_bases(&mut self, without_accounts: Vec<String>) -> Result<(), ReadError> {
+        for base in without_accounts {
+            if self.directory.readable.is_ok()
+                && suffixes::should_have_accounts(&base, &self.directory, self.reader.name())
+                && !suffixes::is_empty(&self.optional_entries(suffixes::emptiness_search(&base)).await?)
+            {
+                Arc::make_mut(&mut self.directory).bases_without_accounts.push(base);
+            }
+        }
+        Ok(())
+    }
+
+    async fn read_own_expiry(&mut self) -> Result<(), ReadError> {
+        let (name, kind) = (self.reader.name(), self.directory.kind);
+        let dn = match name {
+            _ if name.is_empty() || !self.has_time_to_spare() => return Ok(()),
+            _ if Dn::parse(name).is_some() => name.to_owned(),
+            _ => match self.find(name.as_bytes()).await {
+                Ok(account) => account.entry.dn,
+                Err(error @ ReadError::Exchange(_)) => return Err(error),
+                Err(_) => return Ok(()),
+            },
+        };
+        let Some(entry) = self.optional_entries(own_expiry::search(&dn, kind)).await?.pop() else { return Ok(()) };
+        let policy = match own_expiry::policy_search(&entry) {
+            Some(search) => self.optional_entries(search).await?.pop(),
+            None => None,
+        };
+        let now = self.reader.time_of(&self.connection.target.name, &self.directory);
+        let expiry = own_expiry::of(&entry, policy.as_ref(), &self.directory, now);
+        Arc::make_mut(&mut self.directory).own_expiry = expiry;
+        Ok(())
+    }
+
+    async fn find_masked_policies(&mut self) -> Result<(), ReadError> {
+        for overlap in local_policies::overlaps(&self.directory) {
+            if overlap.is_masked(&self.optional_entries(overlap.search()).await?) {
+                let directory = Arc::make_mut(&mut self.directory);
+                directory.gaps.insert(UnprotectedReason::MaskedPolicy);
+                directory.masking_subtrees.push(overlap.subtree);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns no entries if time is short or the server reports an error.
+    async fn optional_entries(&mut self, search: Search) -> Result<Vec<Entry>, ReadError> {
+        if !self.has_time_to_spare() {
+            return Ok(Vec::new());
+        }
+        Ok(self.reader.search(self.connection, search, self.deadline).await?.entries)
     }
 
     async fn read_policies(&mut self, root: &Entry) -> Result<(), ReadError> {
@@ -80,7 +149,7 @@ impl Inquiry<'_> {
             Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::OpenDj => 1,
         };
         for search in policy_discovery::references(&self.directory) {
-            if self.reader.left(self.deadline) < TIME_FOR_A_SCAN {
+            if !self.has_time_to_spare() {
                 break;
             }
             let entries = self.reader.search_for(self.connection, search, seconds, self.deadline).await?.entries;
@@ -97,13 +166,31 @@ impl Inquiry<'_> {
         Ok(())
     }
 
-    async fn read_sample(&mut self, search: Search) -> Result<(), ReadError> {
+    /// Returns false if the sample suggests that the accounts below its base are hidden.
+    async fn read_sample(&mut self, search: Search) -> Result<bool, ReadError> {
         let now = self.reader.time_of(&self.connection.target.name, &self.directory);
         let mut sample = self.entries(search.clone()).await?;
+        // The oldest accounts of a large site may all be disabled.
+        let is_full = sample.len() >= search.size_limit as usize;
         // Many directories let an account read everything of its own entry.
         let own = FoldedName::new(self.reader.name().as_bytes());
         sample.retain(|it| !read::is_policy(it) && FoldedName::new(it.dn.as_bytes()).as_bytes() != own.as_bytes());
         sample.iter().for_each(|entry| self.note_shown(entry));
+        let is_disabled = |entry: &Entry| {
+            read::state(entry, &self.directory, now).is_ok_and(|it| it.status == AccountStatus::Disabled)
+        };
+        if !is_full && !sample.is_empty() && sample.iter().all(is_disabled) {
+            if self.directory.readable == Err(Unreadable::NoEntry) {
+                Arc::make_mut(&mut self.directory).readable = Err(Unreadable::OnlyDisabled);
+            }
+            // A container for disabled accounts is expected to have no others.
+            return Ok(!self
+                .directory
+                .naming_contexts
+                .iter()
+                .any(|context| suffixes::is_within(context, &search.base)));
+        }
+        let has_accounts = !sample.is_empty();
         let in_sight = match read::fully_visible(&search.filter, &self.directory).filter(|_| !sample.is_empty()) {
             Some(filter) => self.entries(Search { filter, ..search }).await?,
             None => sample.clone(),
@@ -117,7 +204,7 @@ impl Inquiry<'_> {
         for account in accounts {
             self.judge(&account, now).await?;
         }
-        Ok(())
+        Ok(has_accounts)
     }
 
     async fn recheck_accounts(&mut self) -> Result<(), ReadError> {

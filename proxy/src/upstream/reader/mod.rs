@@ -12,8 +12,10 @@ pub(crate) mod coordinator;
 mod error;
 mod inquiry;
 mod inspection;
+mod invisible_logins;
 mod local_lease;
 mod login;
+pub(crate) mod own_expiry;
 mod refusal;
 pub(crate) mod search;
 mod search_limit;
@@ -28,6 +30,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bindproxy_core::account::grant::Grantee;
+use bindproxy_core::account::invisible::InvisibleLogins;
 use bindproxy_core::account::people::People;
 use bindproxy_core::account::policy_discovery::Configured;
 use bindproxy_core::account::{AccountState, ClockLead, Directory, Lockout, lookup};
@@ -43,7 +46,7 @@ pub use self::error::ReadError;
 use self::inquiry::Inquiry;
 pub use self::login::CheckLogin;
 use self::login::ReaderAccount;
-pub use self::refusal::obstacle_in;
+pub use self::refusal::{is_about_account, obstacle_in};
 pub use self::search_limit::SearchLimit;
 pub use self::server_change::{ServerChange, Trial};
 use self::server_set::ServerSet;
@@ -94,6 +97,8 @@ pub struct Reader {
     roles: Mutex<Roles>,
     /// A reload keeps them.
     to_recheck: Arc<AccountsToRecheck>,
+    /// By name of the server. A reload keeps them.
+    invisible: Arc<Mutex<HashMap<Arc<str>, InvisibleLogins>>>,
     /// By name of the server, for those that do not tell their time. A reload keeps them.
     measured_clocks: Arc<Mutex<HashMap<Arc<str>, ClockLead>>>,
     /// When an account last had too many logins in flight.
@@ -145,6 +150,7 @@ impl Reader {
                 base_dns: directory.bases(),
                 lockout: loaded.config.lockout_policy.as_ref().map(Lockout::from),
                 covers_hidden: loaded.config.lockout_policy.as_ref().is_some_and(|policy| policy.covers_hidden),
+                passes_through: directory.pass_through_authentication,
             },
             soft_lockout: loaded.config.soft_lockout.clone(),
             people: People::from(&directory.people),
@@ -157,6 +163,7 @@ impl Reader {
             surveys: Mutex::default(),
             roles: Mutex::default(),
             to_recheck: previous.map(|previous| previous.to_recheck.clone()).unwrap_or_default(),
+            invisible: previous.map(|previous| previous.invisible.clone()).unwrap_or_default(),
             measured_clocks: previous.map(|previous| previous.measured_clocks.clone()).unwrap_or_default(),
             too_many_logins_at: Mutex::default(),
             surveying: Semaphore::new(1),
@@ -279,13 +286,7 @@ impl Reader {
     }
 
     pub fn has_too_many_logins(&self) -> bool {
-        self.too_many_logins_shown_for().is_some()
-    }
-
-    /// Returns for how much longer the last report of too many logins holds.
-    pub fn too_many_logins_shown_for(&self) -> Option<Duration> {
-        let reported_at = (*self.too_many_logins_at.lock())?;
-        Some(self.clock.now().until(reported_at.after(TOO_MANY_LOGINS_SHOW_FOR))).filter(|left| !left.is_zero())
+        self.too_many_logins_at.lock().is_some_and(|at| self.clock.now() < at.after(TOO_MANY_LOGINS_SHOW_FOR))
     }
 
     fn budget(&self, limit: Duration) -> TimeBudget {

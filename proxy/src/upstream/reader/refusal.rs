@@ -31,6 +31,7 @@ enum Reason {
     PasswordExpired,
     MustChange,
     NotNowOrHere,
+    Restricted,
     NeedsTls,
     NoLogonServer,
     Other,
@@ -38,10 +39,12 @@ enum Reason {
 
 /// Parts of the diagnostic message: the sub-codes of Active Directory, then the words of 389 Directory Server
 /// and FreeIPA.
-const DIAGNOSTIC_MARKERS: [(&str, Reason); 19] = [
+const DIAGNOSTIC_MARKERS: [(&str, Reason); 21] = [
     (", data 52e,", Reason::NameOrPassword),
     (", data 525,", Reason::NoSuchAccount),
     (", data 57,", Reason::NoSuchAccount),
+    (", data 52f,", Reason::Restricted),
+    (", data 569,", Reason::Restricted),
     (", data 530,", Reason::NotNowOrHere),
     (", data 531,", Reason::NotNowOrHere),
     (", data 532,", Reason::PasswordExpired),
@@ -70,6 +73,7 @@ pub fn obstacle_in(verdict: &Verdict) -> Option<Obstacle> {
         Reason::PasswordExpired => Some(Obstacle::PasswordExpired),
         Reason::MustChange => Some(Obstacle::MustChangePassword),
         Reason::NotNowOrHere => Some(Obstacle::NotNowOrHere),
+        Reason::Restricted => Some(Obstacle::Restricted),
         Reason::Unspecified if verdict.tells_of_expiry() => Some(Obstacle::PasswordExpired),
         Reason::Unspecified
         | Reason::NameOrPassword
@@ -78,6 +82,18 @@ pub fn obstacle_in(verdict: &Verdict) -> Option<Obstacle> {
         | Reason::NoLogonServer
         | Reason::Other => None,
     }
+}
+
+/// Returns true if the directory has rejected an account, and not the request, the connection, or an unknown name.
+pub fn is_about_account(verdict: &Verdict) -> bool {
+    let is_rejection = matches!(
+        verdict.code(),
+        code::INVALID_CREDENTIALS
+            | code::CONSTRAINT_VIOLATION
+            | code::INSUFFICIENT_ACCESS_RIGHTS
+            | code::UNWILLING_TO_PERFORM
+    );
+    is_rejection && !Refusal::of(verdict.code(), Some(verdict)).is_of_missing_account()
 }
 
 impl Refusal {
@@ -105,7 +121,7 @@ impl Refusal {
 
     /// Returns true if the directory may have counted the attempt as a failure.
     pub(super) fn may_count(self) -> bool {
-        matches!(self.reason, Reason::Unspecified | Reason::NameOrPassword)
+        matches!(self.reason, Reason::Unspecified | Reason::NameOrPassword | Reason::Restricted)
     }
 
     pub(super) fn is_of_missing_account(self) -> bool {
@@ -136,6 +152,10 @@ impl Refusal {
             Reason::PasswordExpired => ("its password has expired", NEW_PASSWORD),
             Reason::MustChange => ("its password must be changed", NEW_PASSWORD),
             Reason::NotNowOrHere => ("the account may not log in at this time or from this host", "allow that"),
+            Reason::Restricted => (
+                "a restriction of the account forbids this login",
+                "remove it from the group Protected Users, and allow it to log on from the network",
+            ),
             Reason::NeedsTls => ("it accepts passwords only over TLS", "set tls.mode on the upstream"),
             Reason::NoLogonServer => (
                 "it finds no logon server to check the password",

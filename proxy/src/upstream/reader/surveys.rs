@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::{Directory, DirectoryTime, Kind, policy_discovery};
+use bindproxy_core::account::{Directory, DirectoryTime, Kind, grant, policy_discovery};
 use bindproxy_core::time::ProcessTick;
 use bindproxy_status::{Access, READER};
 
@@ -35,6 +35,7 @@ impl Reader {
     /// Forgets the surveys of servers that are gone.
     pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
         self.surveys.lock().retain(|server, _| is_kept(server));
+        self.invisible.lock().retain(|server, _| is_kept(server));
         self.measured_clocks.lock().retain(|server, _| is_kept(server));
         if let Some(login) = &self.login {
             login.attempts.lock().retain_servers(&is_kept);
@@ -77,6 +78,11 @@ impl Reader {
     /// Returns the access to the accounts of `directory`, for its administrators.
     pub fn access_to(&self, directory: &Directory) -> Access {
         access::of(directory, &self.grantee.named(self.name()), self.soft_lockout.as_ref())
+    }
+
+    /// Returns how to let the service account read the accounts of `directory`.
+    pub fn advice_for(&self, directory: &Directory) -> String {
+        grant::advice(directory.kind, &self.grantee.named(self.name()))
     }
 
     /// Finds out what kind of directory `connection` leads to, how it locks accounts, and whether they can be read.
@@ -168,8 +174,10 @@ impl Reader {
         })?;
         let unknown =
             if policy_discovery::is_lightweight(root) { ReadError::Lightweight } else { ReadError::UnknownDirectory };
-        let directory = Arc::new(policy_discovery::begin(root, &self.configured, answered_at).ok_or(unknown)?);
-        let mut inquiry = Inquiry { reader: self, connection, deadline, directory };
+        let mut directory = policy_discovery::begin(root, &self.configured, answered_at).ok_or(unknown)?;
+        directory.is_global_catalog =
+            directory.kind.has_global_catalog() && matches!(connection.target.endpoint.port(), Some(3268 | 3269));
+        let mut inquiry = Inquiry { reader: self, connection, deadline, directory: Arc::new(directory) };
         inquiry.inspect(root, depth).await?;
         Ok(Arc::unwrap_or_clone(inquiry.directory))
     }

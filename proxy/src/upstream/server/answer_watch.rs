@@ -16,15 +16,21 @@ use crate::upstream::select::affinity::NameHash;
 /// again, so the report cannot wait for an answer that ends it.
 const UNKNOWN_REFUSAL_SHOWN_FOR: Duration = Duration::from_secs(3_600);
 
+/// The place of the latest unknown refusal of a real account, which invented names must not replace.
+const OF_ACCOUNT: usize = AnswerFault::KINDS;
+
+type Sightings = [Option<Sighting>; AnswerFault::KINDS + 1];
+
 pub struct AnswerWatch {
     /// The latest of each kind.
-    sightings: Mutex<[Option<Sighting>; AnswerFault::KINDS]>,
+    sightings: Mutex<Sightings>,
     logs: [LogThrottle; AnswerFault::KINDS],
     has_checked_password: AtomicBool,
     /// Set while a success would change nothing here, so that the usual login takes no lock.
     ignores_success: AtomicBool,
 }
 
+#[derive(Clone)]
 pub struct Sighting {
     pub fault: AnswerFault,
     pub verdict: Verdict,
@@ -33,6 +39,15 @@ pub struct Sighting {
 }
 
 impl Sighting {
+    fn holds(&self, has_rule: impl Fn(&Verdict) -> bool, now: ProcessTick) -> bool {
+        let Self { fault, verdict, name: _, at } = self;
+        match fault {
+            AnswerFault::NeedsEncryption { result: _ } => true,
+            AnswerFault::UnreadableControl { .. } => verdict.code() == code::SUCCESS || !has_rule(verdict),
+            AnswerFault::UnknownRefusal { rule: _ } => !has_rule(verdict) && now.since(*at) < UNKNOWN_REFUSAL_SHOWN_FOR,
+        }
+    }
+
     /// Returns whether this later answer, which has no fault, shows that the cause is gone.
     fn is_ended_by(&self, result: u32, name: NameHash) -> bool {
         // Only the same name counts. A server may answer a mistyped name with a plain 49 while it still gives the
@@ -65,6 +80,21 @@ impl AnswerWatch {
         self.logs[kind].is_due(at)
     }
 
+    /// Notes that `name`, which was just rejected, is a real account. `may_count` is false for a response that names
+    /// another reason than the password.
+    pub fn note_real_account(&self, name: &[u8], may_count: impl Fn(&Verdict) -> bool) {
+        let (name, mut sightings) = (NameHash::of(name), self.sightings.lock());
+        let is_it = |it: &&Sighting| matches!(it.fault, AnswerFault::UnknownRefusal { .. }) && it.name == name;
+        if let Some(found) = sightings.iter().flatten().find(is_it).filter(|it| may_count(&it.verdict)).cloned() {
+            sightings[OF_ACCOUNT] = Some(found);
+        }
+    }
+
+    /// Returns true while the failures of a real account reach the directory because no rule matches its response.
+    pub fn has_unrecognized_rejection(&self, has_rule: impl Fn(&Verdict) -> bool, now: ProcessTick) -> bool {
+        self.sightings.lock()[OF_ACCOUNT].as_ref().is_some_and(|it| it.holds(has_rule, now))
+    }
+
     /// Notes an answer without a fault.
     #[inline]
     pub(super) fn note_usual(&self, result: u32, name: &[u8]) {
@@ -82,7 +112,7 @@ impl AnswerWatch {
         self.update(result, |_| {});
     }
 
-    fn update(&self, result: u32, change: impl FnOnce(&mut [Option<Sighting>; AnswerFault::KINDS])) {
+    fn update(&self, result: u32, change: impl FnOnce(&mut Sightings)) {
         let mut sightings = self.sightings.lock();
         change(&mut sightings);
         if matches!(result, code::SUCCESS | code::INVALID_CREDENTIALS) {
@@ -98,11 +128,12 @@ impl AnswerWatch {
 
     /// Returns the faults that still hold. `has_rule` asks the present rules, which a reload may have changed.
     pub fn faults(&self, has_rule: impl Fn(&Verdict) -> bool, now: ProcessTick) -> Vec<AnswerFault> {
-        let holds = |Sighting { fault, verdict, name: _, at }: &&Sighting| match fault {
-            AnswerFault::NeedsEncryption { result: _ } => true,
-            AnswerFault::UnreadableControl { .. } => verdict.code() == code::SUCCESS || !has_rule(verdict),
-            AnswerFault::UnknownRefusal { rule: _ } => !has_rule(verdict) && now.since(*at) < UNKNOWN_REFUSAL_SHOWN_FOR,
-        };
-        self.sightings.lock().iter().flatten().filter(holds).map(|it| it.fault.clone()).collect()
+        let mut faults = Vec::new();
+        for sighting in self.sightings.lock().iter().flatten().filter(|it| it.holds(&has_rule, now)) {
+            if !faults.contains(&sighting.fault) {
+                faults.push(sighting.fault.clone());
+            }
+        }
+        faults
     }
 }

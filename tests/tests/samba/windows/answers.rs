@@ -42,7 +42,8 @@ fn a_restricted_account_is_no_reason_for_a_warning_but_an_unknown_code_is() {
         dn
     };
     for dn in ["52f", "569"].map(refuse) {
-        assert_eq!(ask(&proxy, &dn).1["canLogIn"], true, "the manual says that explain does not see it");
+        let explained = ask(&proxy, &dn).1;
+        assert!(explained["canLogIn"].is_null() && explained.to_string().contains("Protected Users"), "{explained}");
         site.domain.windows().restricted.remove(&dn);
         assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
     }

@@ -278,6 +278,10 @@ impl Node {
             }
             Message::Reply { number, body } => self.on_reply(step, link, number, body),
             Message::Ping { now, number } => {
+                // A member without a common key sends nothing that could be rejected, so the alert would never fire.
+                if !shares_a_key {
+                    step.count(MetricEvent::RefusedKey);
+                }
                 self.align(step, phase, now);
                 let (now, entries) = (step.now, live(step.cache));
                 self.send(step, vec![link], Message::Pong { now, number, entries });
@@ -317,6 +321,7 @@ impl Node {
     fn on_keys_rotated<S>(&mut self, step: &mut NodeStep<'_, S>, keys: KeyIds) {
         self.settings.keys = keys;
         self.announce_phase(step);
+        step.effects.push(NodeEffect::MembersChanged);
         self.recompute_owners(step);
         self.sync_with_all_members();
     }

@@ -165,6 +165,8 @@ impl ModelDirectory {
             policy: AccountPolicy::Own(lockout),
             directory: self.kind,
             server: None,
+            passes_through: false,
+            lock_end: crate::account::LockEnd::Known,
             is_edited_since_failure: false,
             expired_password: None,
             read_at: own_time(now),

@@ -189,6 +189,7 @@ impl<D: Driver> FlowContext<'_, D> {
         {
             return step;
         }
+        self.flow.admission.is_sent_by_name = record_key.account().is_none();
         self.send(self.forwarded(None), None)
     }
 

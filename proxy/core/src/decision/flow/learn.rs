@@ -7,6 +7,7 @@ use bindproxy_codec::code;
 use super::events::Answered;
 use super::{Concurrency, FlowContext, Forwarded};
 use crate::account::decide::{Refused, Retention, WasRight};
+use crate::account::invisible::Sign;
 use crate::account::{AccountState, ClockSample, Lock, PasswordVersion};
 use crate::decision::accounts::{Found, Read};
 use crate::decision::ask_owner::RETRY_PAUSE;
@@ -92,6 +93,14 @@ impl<D: Driver> FlowContext<'_, D> {
         let has_failed_in_burst = admission.concurrency == Concurrency::Burst
             && code == Some(code::INVALID_CREDENTIALS)
             && !admission.counts_as_too_many_logins();
+        let invisible = match sent.before.as_deref().map(|before| &before.found) {
+            _ if code != Some(code::SUCCESS) => None,
+            Some(Found::Nobody | Found::Unreadable) => Some(Sign::NotFound),
+            None if admission.is_sent_by_name => Some(Sign::NeverFound),
+            Some(Found::Account(_) | Found::Late) | None => None,
+        };
+        let is_uncached_rejection =
+            class == Some(VerdictClass::NotAboutPassword) && (sent.state().is_some() || self.knows_login(None));
         Step::PassAnswer(*self.out.outcome.insert(BindOutcome {
             answer: code.zip(class),
             retention,
@@ -101,6 +110,8 @@ impl<D: Driver> FlowContext<'_, D> {
             has_helped_to_lock: refused.is_some_and(|it| it.has_helped_to_lock()),
             clock_sample: refused.and_then(|it| Some(ClockSample { written: it.failed_at()?, elapsed: it.elapsed })),
             unprotected: has_failed_in_burst.then_some(UnprotectedAttempt::TooManyLogins),
+            invisible,
+            is_uncached_rejection,
         }))
     }
 

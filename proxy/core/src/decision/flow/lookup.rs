@@ -12,7 +12,7 @@ use crate::account::decide::{self, RetryDecision};
 use crate::decision::accounts::{LastRead, Read};
 use crate::decision::ask_owner::OwnerAnswer;
 use crate::decision::step::{Driver, FlowError, Output, Protection, RefusalReason, Step};
-use crate::store::{CachedFailure, Credential, Decision, Lease, Release, Source, Verdict};
+use crate::store::{CachedFailure, Credential, Decision, Lease, Release, Source, StoredFailure, Verdict};
 use crate::time::Tick;
 
 /// What the negative cache says about a bind.
@@ -104,13 +104,17 @@ fn look_up<D: Driver>(
     }
     let (last, mut reached_threshold) = (protection.reread_after.and_then(|_| last_read(driver, credential)), None);
     let mut has_failed_before = false;
-    let holds = |version: Option<_>, hits: u32| {
+    let holds = |StoredFailure { password_version, hits, long_lived_since }| {
         has_failed_before = true;
         let within = protection.reread_after?;
-        let Some(last) = &last else { return version.map(|_| false) };
         // `hits` includes neither the failure itself nor this try, so the password has come `hits + 2` times.
-        reached_threshold = last.threshold.failures().filter(|threshold| *threshold == hits.saturating_add(2));
-        last.holds(version?, within, now)
+        reached_threshold = last.and_then(|it| it.threshold.failures()).filter(|it| *it == hits.saturating_add(2));
+        let Some(version) = password_version else {
+            // A slow read has left no version to compare, so only the time of a change shows a later reset.
+            let sent = long_lived_since.filter(|_| !protection.is_shadow)?;
+            return last.is_none_or(|it| it.is_outdated(within, now) || it.shows_reset_since(sent)).then_some(false);
+        };
+        last.map_or(Some(false), |last| last.holds(version, within, now))
     };
     if protection.is_shadow {
         let (is_remembered, lease) = cache.decide_in_shadow(credential, source, holds, now);
@@ -169,6 +173,11 @@ impl<D: Driver> FlowContext<'_, D> {
         {
             return self.read(Stage::Rechecking(remembered), Duration::ZERO);
         }
+        if self.flow.protection.reads_accounts()
+            && let Some((verdict, sent)) = self.cache.unversioned(&self.flow.credential, self.now)
+        {
+            return self.read(Stage::LookingForReset { verdict, sent }, Duration::ZERO);
+        }
         self.ask_owner().unwrap_or_else(|| self.admit())
     }
 
@@ -205,13 +214,33 @@ impl<D: Driver> FlowContext<'_, D> {
             None if remembered.has_expired => RetryDecision::Retry,
             None => RetryDecision::Refuse,
         };
+        self.carry_out(decision, remembered.verdict, read)
+    }
+
+    /// Continues after a read that was to show whether the password was reset after a failure without a version.
+    pub(super) fn on_looked_for_reset(
+        &mut self,
+        verdict: Arc<Verdict>,
+        sent: Tick,
+        read: Option<&Read>,
+    ) -> Step<D::Ticket> {
+        if let Some(read) = read {
+            self.accounts.note(self.cache, self.flow.credential.name, read, self.now);
+        }
+        let age = read.and_then(Read::state).and_then(decide::age_of_reset);
+        let is_reset = age.is_some_and(|age| age < self.now.since(sent));
+        self.carry_out(if is_reset { RetryDecision::NewChance } else { RetryDecision::Refuse }, verdict, read)
+    }
+
+    fn carry_out(&mut self, decision: RetryDecision, verdict: Arc<Verdict>, read: Option<&Read>) -> Step<D::Ticket> {
+        let (cache, credential, now) = (self.cache, &self.flow.credential, self.now);
         if decision.refuses() {
             cache.confirm(credential, decision == RetryDecision::StillWrong, now);
             let threshold = read.and_then(Read::policy).map(|policy| policy.max_failures);
             self.out
                 .effects
                 .extend(threshold.and_then(|it| mark_stale_if_from_device(cache, credential, self.secret(), it)));
-            return self.refuse(remembered.verdict, RefusalReason::StillWrong);
+            return self.refuse(verdict, RefusalReason::StillWrong);
         }
         if decision == RetryDecision::NewChance {
             // End the failure at all members. Otherwise the member that owns the name would answer from its own copy,

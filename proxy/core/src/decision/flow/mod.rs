@@ -83,6 +83,8 @@ struct Admission {
     screened: Option<AccountId>,
     /// True if this name's last login was with this password.
     is_last_good: bool,
+    /// True if a known-good password is sent without a read, and no account is known for its name.
+    is_sent_by_name: bool,
     judgment: Judgment,
     /// True if the last read has shown that the directory has locked the account.
     is_account_locked: bool,
@@ -131,6 +133,10 @@ enum Stage {
     CountingFailedGuess(FlowError),
     AwaitingIdentical,
     Rechecking(CachedFailure),
+    LookingForReset {
+        verdict: Arc<Verdict>,
+        sent: Tick,
+    },
     AskingOwner,
     AwaitingFirstRead,
     ReadingFirst,
@@ -218,6 +224,9 @@ impl Flow {
             (Stage::CountingFailedGuess(error), StepResult::Read(read)) => bind.count_and_fail(error, read.as_ref()),
             (Stage::AwaitingIdentical, StepResult::Released(release)) => bind.on_released(release),
             (Stage::Rechecking(remembered), StepResult::Read(read)) => bind.on_rechecked(remembered, read.as_ref()),
+            (Stage::LookingForReset { verdict, sent }, StepResult::Read(read)) => {
+                bind.on_looked_for_reset(verdict, sent, read.as_ref())
+            }
             (Stage::AskingOwner, StepResult::OwnerAnswered(answer)) => bind.on_owner_answered(answer),
             (Stage::AwaitingFirstRead, StepResult::Released(Some(Release::Turn))) => bind.after_first_read(),
             (Stage::ReadingFirst, StepResult::Read(Some(read))) => bind.on_first_read(read),
@@ -246,6 +255,7 @@ impl Flow {
                 | Stage::CountingFailedGuess(_)
                 | Stage::AwaitingIdentical
                 | Stage::Rechecking(_)
+                | Stage::LookingForReset { .. }
                 | Stage::AskingOwner
                 | Stage::AwaitingFirstRead
                 | Stage::ReadingFirst

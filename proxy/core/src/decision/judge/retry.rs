@@ -76,6 +76,8 @@ impl AccountView<'_> {
             (Some(failure), Some(current)) => decide::repeated(&failure, current),
             // The bind's own read may succeed, although this one has not.
             (Some(_), None) => return NextTry::Uncertain,
+            // A failure that lasts only for `firstTTLSeconds` is not retried early, and `cached` does not tell which it is.
+            (None, _) if cached.is_live && self.may_be_reset_since(sent_at) => return NextTry::Uncertain,
             (None, _) if cached.is_live => RetryDecision::Refuse,
             (None, _) => RetryDecision::Retry,
         };
@@ -112,6 +114,10 @@ impl AccountView<'_> {
             failed.push((UNKNOWN_PASSWORD, UNKNOWN_SOURCE));
         }
         failed.into_iter().flat_map(|(password, source)| [(password, source), (password, UNKNOWN_SOURCE)]).collect()
+    }
+
+    fn may_be_reset_since(&self, sent_at: Tick) -> bool {
+        self.has_changed_within(self.now.since(sent_at))
     }
 
     fn has_changed_within(&self, time: Duration) -> bool {

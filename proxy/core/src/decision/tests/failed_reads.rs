@@ -3,7 +3,7 @@
 use super::bind::Bind;
 use super::guess_queue::{crowd, is_sent, is_waiting};
 use super::site::Site;
-use crate::account::Kind::OpenLdap;
+use crate::account::Kind::{self, OpenLdap};
 use crate::decision::judge::Ruling;
 use crate::decision::step::{Step, StepResult};
 use crate::decision::unprotected::UnprotectedAttempt;
@@ -185,4 +185,36 @@ fn writes_give_no_attempt_whose_failure_would_lock() {
         assert_eq!(site.guess(source).ends_with("send"), is_forecast);
     }
     assert_eq!(site.state.failures, Some(4));
+}
+
+/// A password has failed while the reads were too slow.
+fn after_slow_failure(site: Site, password: &str) -> Site {
+    let mut site = Site { found: Some(Found::Late), ..site };
+    assert!(site.sends(1, password));
+    site.wait(5.0);
+    Site { found: None, ..site }
+}
+
+#[test]
+fn a_reset_ends_a_failure_that_was_stored_during_a_slow_read() {
+    for kind in Kind::ALL.iter().copied() {
+        let site = &mut after_slow_failure(Site::reading(kind, 5), "next");
+        assert!(!site.sends(1, "next"), "{kind:?}");
+        site.change("next");
+        assert!(site.sends(1, "next"), "{kind:?}");
+    }
+}
+
+#[test]
+fn a_reset_costs_such_an_old_password_one_failure_but_never_the_one_that_locks() {
+    for (failures_elsewhere, expected) in [(0, 1), (3, 1), (4, 0)] {
+        let site = &mut after_slow_failure(Site::reading(OpenLdap, 5), "old");
+        site.change("next");
+        site.fail_elsewhere(failures_elsewhere);
+        let sent = (0..20).filter(|_| {
+            site.wait(3.0);
+            site.sends(1, "old")
+        });
+        assert_eq!(sent.count(), expected, "{failures_elsewhere}");
+    }
 }

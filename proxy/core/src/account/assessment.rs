@@ -1,0 +1,160 @@
+//! Decides whether an old password can lock an account, from the configuration, the survey of a server, and what the
+//! running proxy has observed. Every command, page, metric, and condition reports this one result.
+
+use bindproxy_config::{SoftLockout, UnresolvedNames};
+use bindproxy_status::{Safety, UnprotectedReason};
+
+use super::directory::Directory;
+use super::lockout::Lockout;
+use super::safety::{self, TtlRange};
+
+/// The options that decide how accounts are protected.
+#[derive(Clone, Copy, Debug)]
+pub struct Options<'a> {
+    pub reads_accounts: bool,
+    pub soft_lockout: Option<&'a SoftLockout>,
+    /// `lockoutPolicy`.
+    pub lockout: Option<Lockout>,
+    pub in_shadow: bool,
+    pub ttls: TtlRange,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Survey<'a> {
+    Known(&'a Directory),
+    /// It has failed, or the proxy reads no accounts.
+    Unread,
+    /// The server takes no binds.
+    Down,
+    /// The first one has not ended.
+    Pending,
+}
+
+/// What real traffic has shown. A survey sees only a sample of the accounts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Observed {
+    pub too_many_logins: bool,
+    pub invisible_accounts: bool,
+    pub unrecognized_rejection: bool,
+    pub different_key: bool,
+}
+
+pub fn assess(options: &Options<'_>, survey: Survey<'_>, observed: Observed) -> Safety {
+    match survey {
+        Survey::Known(directory) => of_server(options, Some(directory), observed),
+        // A written policy would otherwise be judged as if the accounts could not be read, and the reboot of one domain
+        // controller would raise the alarm.
+        Survey::Down if options.reads_accounts && options.lockout.is_some() && !options.in_shadow => Safety::Down,
+        Survey::Unread | Survey::Down => of_server(options, None, observed),
+        // Otherwise, every start with `softLockout` would report unprotected accounts for a moment.
+        Survey::Pending => {
+            let unread = of_server(options, None, observed);
+            let depends_on_survey = unread.is_at_risk() || unread == Safety::PolicyUnreadable;
+            if options.reads_accounts && depends_on_survey { Safety::Pending } else { unread }
+        }
+    }
+}
+
+fn of_server(options: &Options<'_>, directory: Option<&Directory>, observed: Observed) -> Safety {
+    let Observed { too_many_logins, invisible_accounts, unrecognized_rejection, different_key } = observed;
+    let unprotected = |gap| Safety::Unprotected { gap };
+    let soft_lockout = options.soft_lockout;
+    let readable = directory.filter(|directory| options.reads_accounts && directory.readable.is_ok());
+    let gap = readable.map_or(soft_lockout.map(|_| UnprotectedReason::Unreadable), |it| worst_gap(it, soft_lockout));
+    let lockout = directory.and_then(|directory| directory.lockout).or(options.lockout);
+    let lockout = lockout.filter(|_| directory.is_none_or(|it| it.policies.covers_default_policy()));
+    // Nothing that is hidden matters where no policy locks.
+    let hides_policy = directory.is_some_and(Directory::has_hidden_policy);
+    let predicted = match (lockout, gap) {
+        (Some(Lockout::After(_)), _) if options.in_shadow => Safety::Shadow,
+        (Some(lockout), Some(gap)) if lockout != Lockout::Never || hides_policy => unprotected(gap),
+        _ if too_many_logins => unprotected(UnprotectedReason::TooManyLogins),
+        (Some(lockout), _) => {
+            safety::of(lockout, (!readable.is_some_and(Directory::is_tracked)).then_some(options.ttls))
+        }
+        (None, _) if options.reads_accounts => Safety::PolicyUnreadable,
+        (None, _) => Safety::NotAsked,
+    };
+    match predicted {
+        // The policy of these accounts is probably invisible too.
+        Safety::Safe { .. } | Safety::NoLockout | Safety::PolicyUnreadable if invisible_accounts => {
+            unprotected(UnprotectedReason::InvisibleAccounts)
+        }
+        Safety::Safe { .. } if unrecognized_rejection => unprotected(UnprotectedReason::UnrecognizedRejection),
+        Safety::Safe { .. } if different_key => unprotected(UnprotectedReason::DifferentKey),
+        // Other domains come last. They are no known risk, and must not hide one, such as a threshold of 1 in this domain.
+        Safety::Safe { .. } | Safety::NoLockout if readable.is_some_and(|it| has_other_domains(it, soft_lockout)) => {
+            unprotected(UnprotectedReason::OtherDomains)
+        }
+        _ => predicted,
+    }
+}
+
+/// Returns true if each spelling of a name from another domain gets its own failure budget.
+pub fn has_other_domains(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> bool {
+    directory.gaps.contains(&UnprotectedReason::OtherDomains)
+        && soft_lockout.is_some_and(|it| it.unresolved_names == UnresolvedNames::Limit)
+}
+
+/// Returns the worst reason why an account of the directory may be locked although the proxy reads it.
+pub fn worst_gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> Option<UnprotectedReason> {
+    let rank = |gap: &UnprotectedReason| match gap {
+        UnprotectedReason::HiddenCounter
+        | UnprotectedReason::HiddenLock
+        | UnprotectedReason::HiddenChange
+        | UnprotectedReason::Unreadable
+        | UnprotectedReason::TooManyLogins
+        | UnprotectedReason::InvisibleAccounts
+        | UnprotectedReason::UnrecognizedRejection
+        | UnprotectedReason::DifferentKey => Some(0),
+        UnprotectedReason::HiddenPolicy => Some(1),
+        // It says nothing about the accounts of this directory.
+        UnprotectedReason::OtherDomains => None,
+        // Only soft lockout needs the failure count and each account's own threshold.
+        UnprotectedReason::ReadOnlyController | UnprotectedReason::MaskedPolicy => soft_lockout.map(|_| 2),
+    };
+    directory.gaps.iter().filter_map(|gap| Some((rank(gap)?, *gap))).min().map(|(_, gap)| gap)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::account::{Kind, LockoutPolicy};
+
+    const MINUTE: Duration = Duration::from_secs(60);
+
+    fn after(max_failures: u32) -> Option<Lockout> {
+        Some(Lockout::After(LockoutPolicy { max_failures, window: Some(30 * MINUTE), lockout: None }))
+    }
+
+    fn assessed(directory: &Directory, observed: Observed) -> Safety {
+        let ttls = TtlRange { first_ttl: MINUTE, ttl: 15 * MINUTE, max_ttl: 1440 * MINUTE };
+        let options = Options { reads_accounts: true, soft_lockout: None, lockout: None, in_shadow: false, ttls };
+        assess(&options, Survey::Known(directory), observed)
+    }
+
+    #[test]
+    fn an_observation_overrides_a_safe_prediction_but_hides_no_known_risk() {
+        use UnprotectedReason::{DifferentKey, InvisibleAccounts, UnrecognizedRejection};
+        let nothing = Observed::default();
+        for (observed, gap, matters_without_lockout) in [
+            (Observed { invisible_accounts: true, ..nothing }, InvisibleAccounts, true),
+            (Observed { unrecognized_rejection: true, ..nothing }, UnrecognizedRejection, false),
+            (Observed { different_key: true, ..nothing }, DifferentKey, false),
+        ] {
+            let with = |lockout, observed| assessed(&Directory::new(Kind::OpenLdap, lockout), observed);
+            assert!(with(after(5), nothing).is_safe());
+            assert_eq!(with(after(5), observed), Safety::Unprotected { gap });
+            assert_eq!(with(after(1), observed).reason(), "ThresholdTooLow");
+            assert_eq!(with(Some(Lockout::Never), observed).is_at_risk(), matters_without_lockout);
+        }
+    }
+
+    #[test]
+    fn with_pass_through_authentication_the_ttl_decides() {
+        let directory = Directory { passes_through: true, ..Directory::new(Kind::OpenLdap, after(3)) };
+        assert_eq!(assessed(&directory, Observed::default()).reason(), "ThresholdTooLow");
+    }
+}

@@ -1,0 +1,233 @@
+//! Names that log in although the service account finds no entry for them.
+//!
+//! One such name is usually a root DN, and one that is missing for a moment has not been replicated yet. So a gap needs
+//! several names in the same naming context, which a later survey cannot find either.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_codec::dn::Dn;
+use bindproxy_codec::name::FoldedName;
+use bindproxy_status::UnprotectedReason;
+
+use super::directory::Directory;
+use crate::time::ProcessTick;
+
+const NAMES_FOR_GAP: usize = 3;
+/// Each name costs every survey a search.
+const MAX_NAMES_PER_AREA: usize = 6;
+const MAX_NAME_LENGTH: usize = 1_024;
+/// How long an entry must stay invisible to count.
+pub const CONFIRMATION_DELAY: Duration = Duration::from_secs(10);
+const KEPT_FOR: Duration = Duration::from_secs(86_400);
+
+/// Why a name that has logged in may have no visible entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sign {
+    /// The read before the login has found none, or was denied.
+    NotFound,
+    /// The login needed no read, and no earlier read is known to have found one, as after a restart.
+    NeverFound,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Area {
+    NamingContext(usize),
+    Elsewhere,
+    /// The proxy is not expected to find this name.
+    Exempt,
+}
+
+#[derive(Debug)]
+struct Witness {
+    name: Arc<[u8]>,
+    folded: Box<[u8]>,
+    last_login: ProcessTick,
+    /// The first and the last search that found no entry.
+    missing: Option<(ProcessTick, ProcessTick)>,
+    area: Area,
+}
+
+/// The invisible names at one server.
+#[derive(Debug, Default)]
+pub struct InvisibleLogins(Vec<Witness>);
+
+impl InvisibleLogins {
+    /// Notes a successful login. Returns true if a survey should look for the entries soon.
+    pub fn note_login(&mut self, name: &[u8], sign: Sign, directory: &Directory, now: ProcessTick) -> bool {
+        let folded = FoldedName::new(name);
+        if let Some(known) = self.0.iter_mut().find(|it| *it.folded == *folded.as_bytes()) {
+            // No survey searches for an exempt name, so its note must be able to end.
+            if known.area != Area::Exempt || sign == Sign::NotFound {
+                known.last_login = now;
+            }
+            return false;
+        }
+        let area = Area::of(name, directory);
+        let missing = (sign == Sign::NotFound).then_some((now, now));
+        if name.len() > MAX_NAME_LENGTH || (area == Area::Exempt && missing.is_none()) {
+            return false;
+        }
+        if self.0.iter().filter(|it| it.area == area).count() >= MAX_NAMES_PER_AREA {
+            let unproven = self.0.iter().position(|it| it.area == area && it.missing.is_none());
+            let Some(place) = unproven.filter(|_| missing.is_some()) else { return false };
+            self.0.remove(place);
+        }
+        let was_pending = self.is_pending(now);
+        self.0.push(Witness { name: name.into(), folded: folded.as_bytes().into(), last_login: now, missing, area });
+        !was_pending && self.is_pending(now)
+    }
+
+    /// Returns the names that a survey of `directory` should search for.
+    pub fn begin_survey(&mut self, directory: &Directory, now: ProcessTick) -> Vec<Arc<[u8]>> {
+        self.0.retain(|it| now.since(it.last_login) < KEPT_FOR);
+        for witness in &mut self.0 {
+            witness.area = Area::of(&witness.name, directory);
+        }
+        self.0.iter().filter(|it| it.area != Area::Exempt).map(|it| it.name.clone()).collect()
+    }
+
+    pub fn note_search(&mut self, name: &[u8], is_found: bool, now: ProcessTick) {
+        self.0.retain(|it| !is_found || *it.name != *name);
+        for witness in self.0.iter_mut().filter(|it| *it.name == *name) {
+            witness.missing = Some((witness.missing.map_or(now, |(first, _)| first), now));
+        }
+    }
+
+    /// Returns the names for which a search has found no entry.
+    pub fn names(&self) -> Vec<Arc<[u8]>> {
+        self.0.iter().filter(|it| it.missing.is_some()).map(|it| it.name.clone()).collect()
+    }
+
+    pub fn is_gap(&self) -> bool {
+        self.has_several(CONFIRMATION_DELAY)
+    }
+
+    /// Returns true if an early survey could confirm a gap. That ends soon, because a slow survey may never get to the names.
+    pub fn is_pending(&self, now: ProcessTick) -> bool {
+        let is_recent = |it: &Witness| it.missing.is_some_and(|(first, _)| now.since(first) < 3 * CONFIRMATION_DELAY);
+        self.has_several(Duration::ZERO) && !self.is_gap() && self.0.iter().any(is_recent)
+    }
+
+    fn has_several(&self, missing_for: Duration) -> bool {
+        let counts = |it: &&Witness| {
+            it.area != Area::Exempt && it.missing.is_some_and(|(first, last)| last.since(first) >= missing_for)
+        };
+        let counted = || self.0.iter().filter(counts);
+        counted().any(|one| counted().filter(|other| other.area == one.area).count() >= NAMES_FOR_GAP)
+    }
+}
+
+impl Area {
+    fn of(name: &[u8], directory: &Directory) -> Self {
+        let Some(dn) = Dn::parse(name) else {
+            let may_be_foreign =
+                directory.has_configured_bases || directory.gaps.contains(&UnprotectedReason::OtherDomains);
+            return if may_be_foreign { Self::Exempt } else { Self::Elsewhere };
+        };
+        let is_within = |base: &str| Dn::parse(base).is_some_and(|base| dn.is_within(&base));
+        let folded = String::from_utf8_lossy(dn.folded().as_bytes());
+        let is_administrative = !folded.contains(',')
+            || is_within("cn=config")
+            || (directory.kind.has_system_accounts() && folded.contains(",cn=sysaccounts,cn=etc,"));
+        let is_excluded = directory.has_configured_bases && !directory.base_dns.iter().any(|base| is_within(base));
+        if is_administrative || is_excluded || is_of_other_domain(&folded, directory) {
+            return Self::Exempt;
+        }
+        let contexts = directory.naming_contexts.iter().enumerate().filter(|(_, context)| is_within(context));
+        contexts
+            .max_by_key(|(_, context)| context.len())
+            .map_or(Self::Elsewhere, |(number, _)| Self::NamingContext(number))
+    }
+}
+
+/// Returns true for an account of another domain in the forest or of a trusted one, which no access rule could show.
+fn is_of_other_domain(folded: &str, directory: &Directory) -> bool {
+    if directory.kind.has_compat_tree() {
+        return folded.contains(",cn=compat,") && folded.contains('@');
+    }
+    let labels: Vec<&str> = folded.split(',').filter_map(|part| part.strip_prefix("dc=")).collect();
+    directory.gaps.contains(&UnprotectedReason::OtherDomains)
+        && !labels.join(".").eq_ignore_ascii_case(&directory.domain.dns)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::account::Kind;
+
+    fn directory(kind: Kind) -> Directory {
+        let contexts = ["dc=a", "dc=b", "dc=c"].map(str::to_owned).to_vec();
+        Directory { base_dns: contexts.clone(), naming_contexts: contexts, ..Directory::new(kind, None) }
+    }
+
+    fn survey(logins: &mut InvisibleLogins, directory: &Directory, seconds: u64, is_found: bool) -> bool {
+        let now = ProcessTick(seconds * 1_000);
+        for name in logins.begin_survey(directory, now) {
+            logins.note_search(&name, is_found, now);
+        }
+        logins.is_gap()
+    }
+
+    fn after(names: &[&str], sign: Sign, directory: &Directory) -> InvisibleLogins {
+        let mut logins = InvisibleLogins::default();
+        for name in names {
+            logins.note_login(name.as_bytes(), sign, directory, ProcessTick(0));
+        }
+        logins
+    }
+
+    const THREE: [&str; 3] = ["uid=1,dc=b", "uid=2,dc=b", "uid=3,dc=b"];
+
+    #[test]
+    fn a_gap_needs_several_accounts_that_stay_invisible_and_ends_when_they_are_found_or_gone() {
+        let directory = directory(Kind::OpenLdap);
+        for (end, is_found) in [(70, true), (86_400, false)] {
+            let mut logins = after(&THREE, Sign::NotFound, &directory);
+            assert!(logins.is_pending(ProcessTick(0)) && logins.names().len() == 3);
+            assert_eq!([1, 10].map(|at| survey(&mut logins, &directory, at, false)), [false, true]);
+            assert!(!survey(&mut logins, &directory, end, is_found) && logins.names().is_empty());
+        }
+    }
+
+    #[test]
+    fn logins_without_a_read_count_only_after_a_search() {
+        let directory = directory(Kind::OpenLdap);
+        let mut logins = after(&THREE, Sign::NeverFound, &directory);
+        assert!(logins.names().is_empty() && !logins.is_pending(ProcessTick(0)));
+        assert_eq!([60, 70].map(|at| survey(&mut logins, &directory, at, false)), [false, true]);
+    }
+
+    #[test]
+    fn administrators_and_excluded_accounts_are_no_gap() {
+        let narrow =
+            Directory { has_configured_bases: true, base_dns: vec!["dc=a".into()], ..directory(Kind::OpenLdap) };
+        let system = [1, 2, 3].map(|number| format!("uid={number},cn=sysaccounts,cn=etc,dc=a"));
+        let mut forest = directory(Kind::ActiveDirectory);
+        forest.domain.dns = "a".to_owned();
+        forest.gaps.insert(UnprotectedReason::OtherDomains);
+        let trusted = [1, 2, 3].map(|number| format!("uid={number}@ad.example,cn=users,cn=compat,dc=a"));
+        for (names, directory) in [
+            (["cn=1,dc=child,dc=a", "cn=2,dc=child,dc=a", "cn=3,dc=child,dc=a"], forest.clone()),
+            (["1@child.a", "2@child.a", "3@child.a"], forest),
+            (trusted.each_ref().map(String::as_str), directory(Kind::FreeIpa)),
+            (["cn=admin,dc=a", "cn=admin,dc=b", "cn=admin,dc=c"], directory(Kind::OpenLdap)),
+            (["cn=admin,dc=a", "CN=Admin, DC=A", "cn=admin, dc=a"], directory(Kind::OpenLdap)),
+            (["cn=Directory Manager", "cn=manager 2", "cn=manager 3"], directory(Kind::OpenDj)),
+            (["cn=1,cn=config", "cn=2,cn=config", "cn=3,cn=config"], directory(Kind::DirectoryServer389)),
+            (system.each_ref().map(String::as_str), directory(Kind::FreeIpa)),
+            (THREE, narrow),
+        ] {
+            assert!(!survey(&mut after(&names, Sign::NotFound, &directory), &directory, 60, false), "{names:?}");
+        }
+    }
+
+    #[test]
+    fn many_names_are_bounded_and_proven_ones_replace_the_others() {
+        let directory = directory(Kind::OpenLdap);
+        let many: Vec<String> = (10..1_000).map(|number| format!("uid={number},dc=b")).collect();
+        let mut logins = after(&many.iter().map(String::as_str).collect::<Vec<_>>(), Sign::NeverFound, &directory);
+        let requests = THREE.map(|name| logins.note_login(name.as_bytes(), Sign::NotFound, &directory, ProcessTick(0)));
+        assert_eq!((requests, logins.0.len()), ([false, false, true], MAX_NAMES_PER_AREA));
+    }
+}

@@ -1,0 +1,69 @@
+//! Keeps the names that log in without a visible entry, and searches for them again in each survey.
+
+use std::sync::Arc;
+
+use bindproxy_core::account::invisible::{InvisibleLogins, Sign};
+
+use super::inquiry::Inquiry;
+use super::{ReadError, Reader};
+use crate::codec::dn::Dn;
+use crate::codec::search::Search;
+
+impl Reader {
+    pub fn note_invisible_login(&self, server: &Arc<str>, name: &[u8], sign: Sign) {
+        // If no account can be read, the survey reports that already.
+        let Some(directory) = self.directory(server).filter(|it| it.readable.is_ok()) else { return };
+        let now = self.clock.now();
+        if self.invisible.lock().entry(server.clone()).or_default().note_login(name, sign, &directory, now) {
+            self.to_recheck.survey_request.notify_one();
+        }
+    }
+
+    /// Returns true if the next survey of this server should come early.
+    pub fn awaits_confirmation(&self, server: &str) -> bool {
+        self.invisible_logins(server, |it| it.is_pending(self.clock.now()))
+    }
+
+    /// Asks a question about the invisible names at one server. They mean nothing while no account can be read there.
+    pub fn invisible_logins<T: Default>(&self, server: &str, ask: impl FnOnce(&InvisibleLogins) -> T) -> T {
+        let is_readable = self.directory(server).is_some_and(|it| it.readable.is_ok());
+        self.invisible.lock().get(server).filter(|_| is_readable).map(ask).unwrap_or_default()
+    }
+}
+
+impl Inquiry<'_> {
+    /// Clients have chosen the names, so no error fails the survey. The connection may be unusable afterward.
+    pub(super) async fn search_invisible_names(&mut self) {
+        let (reader, server) = (self.reader, self.connection.target.name.clone());
+        let names =
+            reader.invisible.lock().get_mut(&server).map(|it| it.begin_survey(&self.directory, reader.clock.now()));
+        for name in names.unwrap_or_default() {
+            let is_found = match self.is_visible(&name).await {
+                Ok(is_found) => is_found,
+                Err(ReadError::Exchange(_)) => break,
+                Err(_) => continue,
+            };
+            if let Some(logins) = reader.invisible.lock().get_mut(&server) {
+                logins.note_search(&name, is_found, reader.clock.now());
+            }
+        }
+    }
+
+    async fn is_visible(&mut self, name: &[u8]) -> Result<bool, ReadError> {
+        let now = self.reader.time_of(&self.connection.target.name, &self.directory);
+        let read = match self.find(name).await {
+            Ok(account) => self.reading(&account, now).await.map(drop),
+            // An entry of an unusual class counts as an account only after its first failure, but it is not hidden.
+            Err(ReadError::NotFound) if Dn::parse(name).is_some() => {
+                let found = self.entries(Search::of_entry(String::from_utf8_lossy(name), &["objectClass"])).await?;
+                return Ok(found.iter().any(|entry| !entry.values("objectClass").is_empty()));
+            }
+            Err(error) => Err(error),
+        };
+        match read {
+            Ok(()) => Ok(true),
+            Err(ReadError::NotFound | ReadError::NoRights { .. }) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+}

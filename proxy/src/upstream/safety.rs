@@ -1,0 +1,44 @@
+//! Collects the evidence for [`assessment::assess`], which decides whether an old password can lock an account.
+
+use bindproxy_core::account::assessment::{self, Observed, Options, Survey};
+use bindproxy_core::account::invisible::InvisibleLogins;
+use bindproxy_core::time::ProcessTick;
+use bindproxy_status::Safety;
+
+use super::server::Target;
+use super::targets::Targets;
+
+/// What the assessment needs to know besides the servers.
+#[derive(Clone, Copy, Debug)]
+pub struct Circumstances {
+    /// True if a connected cluster member shares no hashing key with this one.
+    pub has_different_key: bool,
+    pub now: ProcessTick,
+}
+
+pub fn options(targets: &Targets) -> Options<'_> {
+    Options {
+        reads_accounts: targets.reader.is_some(),
+        soft_lockout: targets.reader.as_ref().and_then(|reader| reader.soft_lockout.as_ref()),
+        lockout: targets.lockout,
+        in_shadow: targets.in_shadow,
+        ttls: targets.ttls,
+    }
+}
+
+/// `target` is `None` for an upstream without servers.
+pub fn assess(targets: &Targets, target: Option<&Target>, survey: Survey<'_>, circumstances: Circumstances) -> Safety {
+    let Circumstances { has_different_key, now } = circumstances;
+    let reader = targets.reader.as_deref();
+    let observed = Observed {
+        too_many_logins: reader.is_some_and(|reader| reader.has_too_many_logins()),
+        invisible_accounts: reader
+            .zip(target)
+            .is_some_and(|(reader, target)| reader.invisible_logins(&target.name, InvisibleLogins::is_gap)),
+        unrecognized_rejection: target.is_some_and(|it| {
+            it.answers.has_unrecognized_rejection(|verdict| targets.rules.has_rule_for(verdict), now)
+        }),
+        different_key: has_different_key,
+    };
+    assessment::assess(&options(targets), survey, observed)
+}

@@ -1,0 +1,162 @@
+//! Surveys the directory servers regularly, and keeps the log and the lockout gauges current.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_core::account::assessment::Survey;
+use bindproxy_core::account::invisible::CONFIRMATION_DELAY;
+use bindproxy_core::account::policy_discovery::POLICY_DISCOVERY_INTERVAL;
+use bindproxy_core::account::{Directory, Lockout};
+use bindproxy_status::{Access, AccessReason, Safety};
+
+use super::connection::connect::Dialer;
+use super::pdc_emulator;
+use super::reader::{ReadError, own_expiry};
+use super::safety::{self, Circumstances};
+use super::server::Target;
+use super::server::permits::Permits;
+use super::targets::Targets;
+use super::unpooled_reads::{self, InquiryError};
+use crate::metrics::Metrics;
+
+/// The interval of the surveys while the service account is rejected, so that the end of its lockout is noticed soon.
+const INTERVAL_WHILE_REFUSED: Duration = Duration::from_secs(15);
+/// How often observations, reloads, and requests for a survey are looked at. Clients cause such requests, so without a
+/// pause they could keep the directory busy with surveys.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+struct Surveyed<'a> {
+    target: &'a Arc<Target>,
+    /// `None` if the proxy reads no accounts.
+    result: Option<Result<Arc<Directory>, InquiryError>>,
+    is_down: bool,
+}
+
+/// The access to accounts, the effect of an old password, and further warnings.
+type Logged = (Access, Safety, Vec<String>);
+
+/// Surveys the directories that `current` returns until the task is aborted, and reports what changes.
+/// `tell` receives the lockout policy that holds for all of them, if it is known.
+pub async fn run(
+    current: impl Fn() -> Arc<Targets>,
+    circumstances: impl Fn() -> Circumstances,
+    dialer: Arc<Dialer>,
+    metrics: Arc<Metrics>,
+    tell: impl Fn(Option<Lockout>),
+) {
+    let mut logged: HashMap<Arc<str>, Logged> = HashMap::new();
+    loop {
+        let targets = current();
+        let round = survey_all(&dialer, &targets).await;
+        let lockout = |it: &Surveyed<'_>| it.directory().map_or(targets.lockout, Directory::known_lockout);
+        let lockouts: Option<Vec<Lockout>> = round.iter().map(lockout).collect();
+        tell(lockouts.and_then(|lockouts| lockouts.into_iter().reduce(Lockout::strictest)));
+        logged.retain(|name, _| targets.iter().any(|target| target.name == *name));
+        let interval = round.iter().map(|it| it.interval(&targets)).min().unwrap_or(POLICY_DISCOVERY_INTERVAL);
+        let is_current = async {
+            while Arc::ptr_eq(&current(), &targets) {
+                publish(&targets, &round, circumstances(), &dialer, &metrics, &mut logged);
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        };
+        let is_requested = async {
+            let Some(reader) = &targets.reader else { return std::future::pending().await };
+            tokio::time::sleep(POLL_INTERVAL).await;
+            reader.survey_request().await;
+        };
+        tokio::select! {
+            biased;
+            () = is_current => {}
+            () = is_requested => {}
+            () = tokio::time::sleep(interval) => {}
+        }
+    }
+}
+
+async fn survey_all<'a>(dialer: &Dialer, targets: &'a Targets) -> Vec<Surveyed<'a>> {
+    let (permits, limit) = (Permits::new(u32::MAX), targets.policy.request_timeout_seconds.duration());
+    let mut round = Vec::new();
+    for target in targets.representatives() {
+        let result = match (&targets.reader, permits.try_take()) {
+            (Some(reader), Some(permit)) => Some(unpooled_reads::survey(dialer, target, permit, reader, limit).await),
+            (None, _) | (_, None) => None,
+        };
+        let is_down = matches!(&result, Some(Err(error)) if error.is_outage(target));
+        round.push(Surveyed { target, result, is_down });
+    }
+    round
+}
+
+impl Surveyed<'_> {
+    fn directory(&self) -> Option<&Directory> {
+        self.result.as_ref()?.as_deref().ok()
+    }
+
+    fn interval(&self, targets: &Targets) -> Duration {
+        let reader = targets.reader.as_ref();
+        if matches!(self.result, Some(Err(InquiryError::Read(ReadError::CredentialsRefused(_))))) {
+            INTERVAL_WHILE_REFUSED
+        } else if reader.is_some_and(|it| it.awaits_confirmation(&self.target.name)) {
+            CONFIRMATION_DELAY
+        } else {
+            POLICY_DISCOVERY_INTERVAL
+        }
+    }
+
+    fn to_log(&self, targets: &Targets, safety: Safety, dialer: &Dialer) -> Option<Logged> {
+        Some(match self.result.as_ref()? {
+            Err(error) => {
+                (Access { reason: AccessReason::Failed, message: Some(error.to_string()) }, safety, Vec::new())
+            }
+            Ok(directory) => {
+                let role = pdc_emulator::warning(targets, self.target, directory);
+                let warnings = role.into_iter().chain(own_expiry::urgent_warning(directory, dialer.clock));
+                (targets.reader.as_ref()?.access_to(directory), safety, warnings.collect())
+            }
+        })
+    }
+}
+
+fn publish(
+    targets: &Targets,
+    round: &[Surveyed<'_>],
+    circumstances: Circumstances,
+    dialer: &Dialer,
+    metrics: &Metrics,
+    logged: &mut HashMap<Arc<str>, Logged>,
+) {
+    let has_no_server = targets.iter().len() == 0 && !targets.upstreams().is_empty();
+    let mut all = Vec::from_iter(has_no_server.then(|| safety::assess(targets, None, Survey::Down, circumstances)));
+    for surveyed in round {
+        let unread = if surveyed.is_down { Survey::Down } else { Survey::Unread };
+        let survey = surveyed.directory().map_or(unread, Survey::Known);
+        let safety = safety::assess(targets, Some(surveyed.target), survey, circumstances);
+        all.push(safety);
+        let name = &surveyed.target.name;
+        if let Some(result) = surveyed.to_log(targets, safety, dialer).filter(|it| logged.get(name) != Some(it)) {
+            log(name, &result);
+            logged.insert(name.clone(), result);
+        }
+    }
+    metrics.lockout_at_risk(!targets.in_shadow && all.iter().any(|it| it.is_at_risk()));
+    metrics.lockout_safe(all.iter().all(|it| it.is_safe()));
+}
+
+fn log(upstream: &str, (access, safety, warnings): &Logged) {
+    match &access.message {
+        Some(problem) if access.is_readable() => {
+            tracing::warn!(upstream, "the state of accounts can be read, but {problem}");
+        }
+        Some(problem) => tracing::warn!(upstream, "the state of accounts cannot be read: {problem}"),
+        None => tracing::info!(upstream, "the state of accounts can be read"),
+    }
+    if safety.is_safe() {
+        tracing::info!(upstream, "{safety}");
+    } else {
+        tracing::warn!(upstream, "{safety}");
+    }
+    for warning in warnings {
+        tracing::warn!(upstream, "{warning}");
+    }
+}

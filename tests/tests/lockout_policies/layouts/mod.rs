@@ -1,0 +1,161 @@
+//! Runs `init` against real directories in healthy and faulty layouts, and plays an old password, a reset, and an
+//! unlock. Either the directory's counters confirm what `init` has promised, or the proxy names the gap.
+
+mod directory_server_389;
+mod openldap;
+mod samba;
+
+use std::thread::{self, sleep};
+use std::time::Duration;
+
+use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
+use bindproxy_tests::init::Init;
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::process::Process;
+use bindproxy_tests::proxy::PATIENT;
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::test_directory::TestDirectory;
+use bindproxy_tests::wait::{self, PATIENCE};
+use serde_json::Value;
+
+use crate::PASSWORD;
+
+/// Longer than the time in which a failure after a password change is cached only briefly.
+const SETTLED: Duration = Duration::from_secs(3);
+
+struct Layout<'a> {
+    name: &'static str,
+    /// The directory that checks the passwords.
+    directory: &'a dyn TestDirectory,
+    set_password: &'a (dyn Fn(&str, &str) + Sync),
+    /// The server's URL and the options, except for the service account.
+    arguments: Vec<String>,
+    service_account: &'a str,
+    /// Accounts with the password `right`.
+    users: [String; 3],
+    /// Logins that must not change the result.
+    other_logins: Vec<(String, &'static str)>,
+    has_soft_lockout: bool,
+    /// What the report of `init` contains. Without the word `WARN` here, it must have no warning.
+    init_says: &'a [&'a str],
+    expected: Expected,
+}
+
+#[derive(Clone, Copy)]
+enum Expected {
+    /// The counters confirm the guarantees, and the result is safe.
+    Safe,
+    /// The guarantees hold, but `/statusz` gives this reason why it cannot confirm safety.
+    Unconfirmed(&'static str),
+    /// `/statusz` gives this reason once the users have logged in.
+    Reason(&'static str),
+}
+
+struct Running {
+    init: Init,
+    proxy: Process,
+}
+
+impl Running {
+    fn reason(&self) -> String {
+        let status: Value = serde_json::from_str(&self.init.get("/statusz")).unwrap();
+        let lockout = &status["upstreams"][0]["lockout"];
+        lockout["gap"].as_str().or(lockout["reason"].as_str()).unwrap().to_owned()
+    }
+
+    fn wait_for_reason(&self, reason: &str) {
+        wait::until_true(reason, 4 * PATIENCE, || self.reason() == reason);
+        let gauge = format!("\nbindproxy_lockout_safe {}\n", u8::from(reason == "Safe"));
+        wait::until_true(&gauge, PATIENCE, || self.init.get("/metrics").contains(&gauge));
+    }
+
+    /// A changed configuration starts a survey.
+    fn append_to_configuration(&self, line: &str) {
+        self.init.folder.write("bindproxy.yaml", format!("{}\n{line}\n", self.init.read("bindproxy.yaml")));
+    }
+}
+
+impl Layout<'_> {
+    fn play(&self) -> Running {
+        let (name, init) = (self.name, Init::default());
+        for dn in &self.users {
+            (self.set_password)(dn, "right");
+        }
+        let report = init.succeed(&[self.arguments.clone(), init.account(self.service_account, PASSWORD)].concat());
+        for words in self.init_says {
+            assert!(report.contains(words), "{name}: {words}:\n{report}");
+        }
+        let has_warning =
+            report.lines().any(|line| line.starts_with("WARN") && !line.contains("clients without a login"));
+        assert_eq!(has_warning, self.init_says.contains(&"WARN"), "{name}:\n{report}");
+        assert!(!report.contains("never locked"), "{name}:\n{report}");
+
+        let soft_lockout = if self.has_soft_lockout { "softLockout: {}" } else { "" };
+        let text = format!("{}\nupstreamPolicy: {{{PATIENT}}}\n{soft_lockout}\n", init.read("bindproxy.yaml"));
+        init.folder.write("bindproxy.yaml", text);
+        let running = Running { proxy: init.start(&report), init };
+        wait::until_true("the survey", 4 * PATIENCE, || running.proxy.log().contains("the state of accounts can"));
+        sleep(SETTLED);
+        let front = running.init.endpoint();
+        for (dn, password) in
+            self.users.iter().map(|dn| (dn, &"right")).chain(self.other_logins.iter().map(|(a, b)| (a, b)))
+        {
+            assert_eq!(login(&front, dn, password), SUCCESS, "{name}: {dn}");
+        }
+        for number in 0..5 {
+            assert_ne!(login(&front, &self.users[0].replacen('=', &format!("=typo{number}"), 1), "right"), SUCCESS);
+        }
+        match self.expected {
+            Expected::Reason(reason) => running.wait_for_reason(reason),
+            Expected::Safe => {
+                self.confirm_guarantees(&front);
+                running.wait_for_reason("Safe");
+                let status = running.init.ask(&["status"]);
+                assert!(
+                    status.contains("ready") && !status.contains("warning") && !status.contains("not safe"),
+                    "{name}:\n{status}"
+                );
+            }
+            Expected::Unconfirmed(reason) => {
+                self.confirm_guarantees(&front);
+                running.wait_for_reason(reason);
+            }
+        }
+        running
+    }
+
+    /// Lasts longer than the confirmation of a gap, and than the first TTL of the cache alone.
+    fn confirm_guarantees(&self, front: &Endpoint) {
+        let (directory, [phone, locked, reset]) = (self.directory, &self.users);
+        let logs_in =
+            |dn: &str, password| wait::until_true(self.name, PATIENCE, || login(front, dn, password) == SUCCESS);
+        thread::scope(|scope| {
+            scope.spawn(|| {
+                // Samba does not count the two previous passwords.
+                for password in ["changed", "changed again", "changed once more"] {
+                    (self.set_password)(phone, password);
+                }
+                sleep(SETTLED);
+                for _ in 0..13 {
+                    assert_eq!(login(front, phone, "right"), INVALID_CREDENTIALS);
+                    sleep(Duration::from_secs(1));
+                }
+                directory.assert_failures(phone, 1);
+            });
+            scope.spawn(|| {
+                directory.lock(locked);
+                assert_ne!(login(front, locked, "right"), SUCCESS);
+                directory.unlock(locked);
+                logs_in(locked, "right");
+            });
+            assert_eq!(login(front, reset, "next"), INVALID_CREDENTIALS);
+            directory.assert_failures(reset, 1);
+            (self.set_password)(reset, "next");
+            logs_in(reset, "next");
+        });
+    }
+}
+
+fn cleartext(server: &Endpoint, more: &[&str]) -> Vec<String> {
+    [&*server.url(), "--insecure-allow-cleartext"].iter().chain(more).map(|it| (*it).to_owned()).collect()
+}
