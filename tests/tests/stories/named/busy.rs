@@ -39,7 +39,8 @@ fn open_page(proxies: &Proxies, dn: &str) -> Vec<u32> {
 }
 
 fn warnings(proxies: &Proxies, member: usize) -> usize {
-    proxies.member(member).log().lines().filter(|line| line.contains("exempt it")).count()
+    const WARNING: &str = "a change of its password could lock it; exempt it";
+    proxies.member(member).log().lines().filter(|line| line.contains(WARNING)).count()
 }
 
 #[test]
