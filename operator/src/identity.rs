@@ -88,6 +88,11 @@ impl Identity {
             .is_some_and(|rest| rest.is_empty() || rest.strip_prefix('-').is_some_and(is_hash))
     }
 
+    /// Returns true for a name that [`Identity::later_config_map`] can return.
+    pub fn is_later_config_map(&self, name: &str) -> bool {
+        self.is_config_map(name) && name != self.config_map() && !name.bytes().any(|one| one.is_ascii_uppercase())
+    }
+
     /// Returns the name of the Secret with the hashing key and the certificate for connections between pods.
     pub fn cluster_secret(&self) -> String {
         format!("{}-cluster", self.name)

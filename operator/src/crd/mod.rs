@@ -71,7 +71,8 @@ pub use upstream::{Discover, HealthCheck, Sharing, Upstream, UpstreamPolicy, Ups
     printcolumn(name = "Ready", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].status"#),
     printcolumn(name = "Reason", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].reason"#),
     printcolumn(name = "Replicas", type_ = "integer", json_path = ".status.readyReplicas"),
-    printcolumn(name = "Desired", type_ = "integer", json_path = ".spec.replicas"),
+    // A column shows the first field that exists. Its path must begin with a dot, so the union follows `..`.
+    printcolumn(name = "Desired", type_ = "integer", json_path = "..['status.labeledPods','spec.replicas']"),
     printcolumn(name = "Upstreams", type_ = "string", json_path = ".status.upstreamSummary"),
     printcolumn(
         name = "Message",

@@ -27,6 +27,9 @@ pub struct BindProxyStatus {
     /// The number of pods that run the previous revision, or the only revision if there is just one.
     #[serde(default)]
     pub current_replicas: i32,
+    /// With `mode: Sidecar`, the number of pods that have the label `bindproxy.io/sidecar`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub labeled_pods: Option<i32>,
     /// The label selector of the pods, for use by autoscalers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub selector: Option<String>,

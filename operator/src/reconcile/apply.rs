@@ -35,6 +35,8 @@ pub struct Faults {
     pub failed: Vec<ApplyError>,
     /// The refusal of an object without which the pods still work.
     pub tolerated: Option<ApplyError>,
+    /// The refusal of a ConfigMap that only the pods of a saved patch need.
+    pub unrestored: Option<ApplyError>,
 }
 
 impl Faults {
@@ -137,6 +139,23 @@ impl Applier<'_> {
         self.any_peer_service(any_peer_service, &mut applied).await?;
         self.monitoring([pod_monitor, service_monitor, prometheus_rule], &mut applied).await?;
         Ok((has_config_map, applied))
+    }
+
+    /// Creates the ConfigMaps of saved patches. One that exists is left alone, because a user may have created it.
+    pub async fn restore(&self, missing: Vec<ConfigMap>, applied: &mut Faults) -> Result<(), ApplyError> {
+        for config_map in missing {
+            let name = config_map.name_any();
+            let found = self.api::<ConfigMap>().get_metadata_opt(&name).await;
+            if found.map_err(|source| write_error("ConfigMap", &name, "read", source))?.is_some() {
+                continue;
+            }
+            match self.ensure(config_map, None).await {
+                Ok(_) => {}
+                Err(error) if refusal::concerns_one_object(&error) => applied.unrestored = Some(error),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 
     /// A BindProxy that was accepted before this Service existed must stay accepted with a full quota.

@@ -257,7 +257,7 @@ async fn build_and_apply(
         Mode::StatefulSet => apply_stateful_set(&validated, status, &applier, context).await?,
         Mode::Sidecar => apply_sidecars(&validated, &applier).await?,
     };
-    let (workload, Faults { failed, tolerated }) = match result {
+    let (workload, Faults { failed, tolerated, unrestored }) = match result {
         Ok(applied) => applied,
         Err(refusal) => return Ok(Err(refusal)),
     };
@@ -272,6 +272,10 @@ async fn build_and_apply(
     if let Some(error) = tolerated {
         let cause = refusal::of_apply(&error).ok_or(error)?.message;
         validated.warnings.push(format!("pods that start together may not find each other at once: {cause}"));
+    }
+    if let Some(error) = unrestored {
+        let cause = refusal::of_apply(&error).ok_or(error)?.message;
+        validated.warnings.push(format!("pods with a saved patch cannot start: {cause}"));
     }
     Ok(Ok((workload, ValidatedBindProxy { refused, ..validated })))
 }
@@ -304,8 +308,11 @@ async fn apply_sidecars(validated: &ValidatedBindProxy, applier: &Applier<'_>) -
         Ok(earlier) => earlier,
         Err(refusal) => return Ok(Err(refusal)),
     };
-    let sidecar = build::sidecar(validated, &objects.config_map.name_any());
-    let (has_config_map, faults) = applier.apply_for_sidecars(objects, earlier).await?;
+    let config_map = objects.config_map.name_any();
+    let sidecar = build::sidecar(validated, &config_map);
+    let missing = revisions::saved_patches::missing_config_maps(validated, &config_map, applier.ours);
+    let (has_config_map, mut faults) = applier.apply_for_sidecars(objects, earlier).await?;
+    applier.restore(missing, &mut faults).await?;
     Ok(Ok((has_config_map.then_some(AppliedWorkload::Sidecar(sidecar)), faults)))
 }
 

@@ -49,6 +49,11 @@ pub struct Sidecars {
     /// The labeled pods that have no sidecar of this BindProxy.
     pub missing: Vec<PodToUpdate>,
     pub outdated: Vec<PodToUpdate>,
+    /// The pods that mount other Secrets or ConfigMaps than `published`, including those that are still stopping.
+    pub with_other_files: Vec<PodToUpdate>,
+    /// The pods in which another init container starts before the sidecar.
+    pub starting_late: Vec<PodToUpdate>,
+    pub on_host_network: Vec<PodToUpdate>,
 }
 
 #[derive(Clone, Debug)]

@@ -61,7 +61,7 @@ impl Observer {
                 (Workload::StatefulSet(set), own.into_iter().map(|pod| (pod, true)).collect())
             }
             Some(AppliedWorkload::Sidecar(published)) => {
-                let (sidecars, own) = sidecars::sort(identity, published, pods);
+                let (sidecars, own) = sidecars::sort(identity, published, pods, now);
                 (Workload::Sidecars(sidecars), own)
             }
         };

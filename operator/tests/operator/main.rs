@@ -9,4 +9,5 @@ mod probes;
 mod readme;
 mod rendering;
 mod replacement;
+mod saved_patches;
 mod sidecars;

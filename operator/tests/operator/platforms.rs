@@ -172,6 +172,8 @@ mod slow {
             ("Ready=True/Ready", "Progressing=False/Stalled", "Degraded: Stalled"),
             ("Ready=False/NotAccepted", "ConfigApplied=True/Applied", "Degraded: NotAccepted"),
             ("Ready=False/ConfigPending", "ConfigApplied=False/Pending", "Progressing: ConfigPending"),
+            ("Ready=False/ConfigPending", "Progressing=False/SidecarOutdated", "Progressing: ConfigPending"),
+            ("Ready=True/Ready", "Progressing=False/SidecarOutdated", "Healthy: Ready"),
             ("Ready=False/PodsNotReady", "Progressing=True/RollingUpdate", "Progressing: PodsNotReady"),
             ("Ready=True/Ready", "Progressing=False/Complete", "Healthy: Ready"),
             ("Ready=False/ScaledToZero", "ConfigApplied=True/ScaledToZero", "Suspended: ScaledToZero"),

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::sync::Arc;
 
-use bindproxy_operator::crd::{BindProxy, Mode};
+use bindproxy_operator::crd::{BindProxy, Mode, Sidecar};
 use bindproxy_operator::owned::Ours;
-use bindproxy_operator::reconcile::build::{build_for_sidecars, revision_of, sidecar};
+use bindproxy_operator::reconcile::build::{build_for_sidecars, is_current, revision_of, sidecar};
 use bindproxy_operator::reconcile::outcome::Refusal;
 use bindproxy_operator::reconcile::revisions::sidecars::make_room;
 use bindproxy_operator::reconcile::validated::ValidatedBindProxy;
@@ -18,10 +18,17 @@ use serde_json::{Value, json};
 
 use crate::rendering::{all_there, folder, judge, stored};
 
-fn wiki(more: &str) -> Result<ValidatedBindProxy, Refusal> {
+pub(crate) fn wiki(more: &str) -> Result<ValidatedBindProxy, Refusal> {
     let upstreams = "upstreams: [{name: dc1, host: dc1.corp.example}]";
     let bind_proxy = stored(&format!("metadata: {{name: wiki}}\nspec: {{mode: Sidecar, {upstreams}, {more}}}"));
     judge(&bind_proxy, &all_there(&bind_proxy))
+}
+
+/// Returns the name of the ConfigMap, and the sidecar that mounts it.
+pub(crate) fn published(proxy: &ValidatedBindProxy) -> (String, Sidecar) {
+    let mut config_map = build_for_sidecars(proxy).unwrap().config_map;
+    make_room(proxy, &mut config_map, &Ours::default()).unwrap();
+    (config_map.name_any(), sidecar(proxy, &config_map.name_any()))
 }
 
 fn paths_in(value: &Value) -> Vec<&str> {
@@ -144,4 +151,26 @@ fn a_config_map_stays_while_it_is_mounted_or_among_the_newest_and_gets_the_chang
     let kept: BTreeSet<String> = ours.config_maps.iter().map(|it| it.name_any()).collect();
     assert_eq!(kept, names[..1].iter().chain(&names[4..]).cloned().collect());
     assert!(ours.config_maps.iter().all(|it| json!(it.data).to_string().contains("ttlSeconds: 1014")));
+}
+
+#[test]
+fn a_sidecar_is_current_in_another_namespace_only_with_the_same_spec() {
+    let original = published(&wiki("").unwrap()).1;
+    assert!(!original.container.to_string().contains("mail"), "{}", original.container);
+    let is_current_elsewhere = |more: &str| {
+        let upstreams = "upstreams: [{name: dc1, host: dc1.corp.example}]";
+        let mut copy = stored(&format!("metadata: {{name: wiki}}\nspec: {{mode: Sidecar, {upstreams}, {more}}}"));
+        copy.metadata.namespace = Some("staging".to_owned());
+        is_current(revision_of(&original).unwrap(), &published(&judge(&copy, &all_there(&copy)).unwrap()).1)
+    };
+    assert!(is_current_elsewhere("") && is_current_elsewhere("cache: {ttlSeconds: 1000}"));
+    for more in [
+        "listeners: [{name: a, port: 1389}]",
+        "cluster: {port: 7000}",
+        "image: {tag: other}",
+        "image: {pullSecrets: [{name: registry}]}",
+        "directory: {credentialsSecretRef: {name: reader}}",
+    ] {
+        assert!(!is_current_elsewhere(more), "{more}");
+    }
 }

@@ -221,6 +221,9 @@ fn get_shows_columns_and_scale_scales() {
     must(&["scale", "bindproxy/corp", "--namespace", &namespace.0, "--replicas=5"]);
     let replicas = must(&["get", "bp", "corp", "--namespace", &namespace.0, "-o", "jsonpath={.spec.replicas}"]);
     assert_eq!(replicas, "5");
+    let table = must(&["get", "bp", "corp", "--namespace", &namespace.0]);
+    let (heading, row) = table.split_once('\n').unwrap();
+    assert!(row[heading.find("DESIRED").unwrap()..].starts_with("5 "), "{table}");
     let refused = kubectl(&["scale", "bindproxy/corp", "--namespace", &namespace.0, "--replicas=16"]);
     assert!(!refused.done && refused.errors.contains("spec.replicas"), "{}", refused.errors);
     // Nothing says how many there are until the operator does, so a scale has no status of its own.

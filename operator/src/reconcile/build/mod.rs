@@ -37,7 +37,7 @@ pub use objects::{Objects, SidecarObjects};
 pub use pod_template::{
     OWN_PORT_NAMES, PEERS_SERVICE_VARIABLE, REQUIRE_DIRECTORY_VARIABLE, RESTART_HASH, pod_template,
 };
-pub use sidecar::{revision_of, sidecar};
+pub use sidecar::{is_current, revision_of, sidecar};
 
 pub use crate::sidecar_pod::CONTAINER;
 

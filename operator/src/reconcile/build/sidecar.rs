@@ -1,14 +1,14 @@
 //! The sidecar that the operator publishes for the pods of an application.
 
 use k8s_openapi::api::core::v1::{
-    ConfigMapProjection, Container, ContainerPort, KeyToPath, Probe, ProjectedVolumeSource, SeccompProfile,
-    SecretProjection, Volume, VolumeMount, VolumeProjection,
+    ConfigMapProjection, Container, ContainerPort, EnvVar, EnvVarSource, KeyToPath, ObjectFieldSelector, Probe,
+    ProjectedVolumeSource, SeccompProfile, SecretProjection, Volume, VolumeMount, VolumeProjection,
 };
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Value, json};
 
 use super::cluster_secret::{self, CA_CERTIFICATE, CERTIFICATE, CERTIFICATE_KEY};
-use super::pod_template::{self, READABLE_BY_ALL, REQUIRE_DIRECTORY_VARIABLE, variable};
+use super::pod_template::{self, PEERS_SERVICE_VARIABLE, READABLE_BY_ALL, REQUIRE_DIRECTORY_VARIABLE, variable};
 use crate::crd::{ObjectName, Sidecar};
 use crate::reconcile::validated::{
     ADMIN_PORT, CONFIG_FILE, CONFIG_FOLDER, FILES_FOLDER, Mount, MountSource, ValidatedBindProxy,
@@ -20,17 +20,45 @@ pub(super) const ADMIN_PORT_NAME: &str = "bindproxy-admin";
 /// A sidecar that is held back must keep running, so that it reports the cause and loads the correction at once.
 const STARTUP_SECONDS: i32 = 86_400;
 const REVISION_DIGITS: usize = 16;
+const NAMESPACE_VARIABLE: &str = "SIDECAR_NAMESPACE";
 
 /// Builds the sidecar whose configuration is in `config_map`.
+///
+/// Its revision consists of two hashes. The first is the whole revision of 0.8.0, so an upgrade of the operator alone
+/// outdates no pod. The second does not depend on the namespace, so a saved patch is current in every namespace.
 pub fn sidecar(proxy: &ValidatedBindProxy, config_map: &str) -> Sidecar {
     let mut container = container(proxy);
-    let volume = json!(volume(proxy, config_map));
+    let files = json!(volume(proxy, config_map));
     let image_pull_secrets: Vec<_> =
         proxy.image.pull_secrets.iter().map(|name| ObjectName { name: name.clone() }).collect();
-    let hash = blake3::hash(json!([container, volume, image_pull_secrets]).to_string().as_bytes()).to_hex();
-    let revision: String = hash.chars().take(REVISION_DIGITS).collect();
-    container.env.get_or_insert_default().push(variable(REVISION_VARIABLE, &revision));
-    Sidecar { container: json!(container), volume, image_pull_secrets }
+    let here = short_hash(&json!([container, files, image_pull_secrets]));
+    use_namespace_of_pod(container.env.get_or_insert_default(), proxy);
+    // The name of the ConfigMap stands for the options that need a restart, but also for the namespace.
+    let restart_only = json!([proxy.spec.listeners, proxy.spec.cluster.port]);
+    let anywhere = short_hash(&json!([container, volume(proxy, ""), image_pull_secrets, restart_only]));
+    container.env.get_or_insert_default().push(variable(REVISION_VARIABLE, &format!("{here}.{anywhere}")));
+    Sidecar { container: json!(container), volume: files, image_pull_secrets }
+}
+
+/// Returns true if a pod with this revision has the `published` sidecar.
+pub fn is_current(revision: &str, published: &Sidecar) -> bool {
+    revision_of(published).is_some_and(|newest| newest.split('.').any(|hash| revision.split('.').any(|it| it == hash)))
+}
+
+fn short_hash(definition: &Value) -> String {
+    blake3::hash(definition.to_string().as_bytes()).to_hex().chars().take(REVISION_DIGITS).collect()
+}
+
+/// With a fixed namespace, the pods of a copied patch would try to join the sidecars of the original.
+fn use_namespace_of_pod(variables: &mut Vec<EnvVar>, proxy: &ValidatedBindProxy) {
+    let service = format!("{}.$({NAMESPACE_VARIABLE}).svc.{}.", proxy.identity.any_peer(), proxy.cluster_domain);
+    for peers in variables.iter_mut().filter(|it| it.name == PEERS_SERVICE_VARIABLE) {
+        peers.value = Some(service.clone());
+    }
+    let field = ObjectFieldSelector { api_version: Some("v1".to_owned()), field_path: "metadata.namespace".to_owned() };
+    let value_from = Some(EnvVarSource { field_ref: Some(field), ..EnvVarSource::default() });
+    // The kubelet expands only variables that come earlier in the list.
+    variables.insert(0, EnvVar { name: NAMESPACE_VARIABLE.to_owned(), value: None, value_from });
 }
 
 pub fn revision_of(sidecar: &Sidecar) -> Option<&str> {

@@ -62,13 +62,13 @@ pub(super) fn carry_over(old: (&str, &Shape), release: Option<Release>, new: (&s
     Carried { text, held_back }
 }
 
-fn read(text: &str) -> Option<(Config, Map<String, Value>)> {
+pub(super) fn read(text: &str) -> Option<(Config, Map<String, Value>)> {
     let config = config::review(text).ok()?.config;
     let Value::Object(sections) = config::brief(&config).ok()? else { return None };
     Some((config, sections))
 }
 
-fn any_string(value: &Value, predicate: &impl Fn(&str) -> bool) -> bool {
+pub(super) fn any_string(value: &Value, predicate: &impl Fn(&str) -> bool) -> bool {
     match value {
         Value::String(text) => predicate(text),
         Value::Array(items) => items.iter().any(|item| any_string(item, predicate)),

@@ -9,6 +9,7 @@ mod carry_over;
 mod network;
 pub mod releases;
 mod renamed_ports;
+pub mod saved_patches;
 mod shape;
 pub mod sidecars;
 

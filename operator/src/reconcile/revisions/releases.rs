@@ -51,6 +51,8 @@ pub enum Release {
 
 impl Release {
     pub const FIRST: Self = Self::Earlier(0);
+    /// 0.8.0, whose plugin printed the first patches.
+    pub const FIRST_WITH_SIDECARS: Self = Self::Earlier(10);
 
     pub fn named(name: &str) -> Option<Self> {
         // An operator notes its own release by its version. Those of d4ffb41 and d04a818 both have 0.1.0. Taking it for
@@ -99,6 +101,26 @@ impl Release {
         }
         unknown
     }
+
+    /// Removes the fields that this release rejects, so that its own defaults apply.
+    pub fn remove_unknown(self, configuration: &mut Value) {
+        let unknown = self.unknown_in(configuration);
+        retain_known("", configuration, &unknown);
+    }
+}
+
+/// Returns false if `value` itself has to be removed.
+fn retain_known(path: &str, value: &mut Value, unknown: &BTreeSet<String>) -> bool {
+    match value {
+        Value::Object(fields) => fields.retain(|name, value| {
+            let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+            !unknown.contains(&path) && retain_known(&path, value, unknown)
+        }),
+        Value::Array(items) => items.retain_mut(|item| retain_known(path, item, unknown)),
+        Value::String(text) => return !unknown.contains(&format!("{path}: {text}")),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+    true
 }
 
 impl fmt::Display for Release {

@@ -6,8 +6,10 @@ use std::fmt;
 use k8s_openapi::api::core::v1::{PodTemplateSpec, Volume};
 use serde::{Deserialize, Serialize};
 
+use crate::reconcile::build::cluster_secret::CERTIFICATE_KEY;
 use crate::reconcile::build::{CONTAINER, RESTART_HASH};
 use crate::reconcile::validated::{CONFIG_VOLUME, FILES_FOLDER};
+use crate::sidecar_pod::files::{Files, Source};
 
 /// The image of a pod, the hash of its options that need a restart, and the files that it mounts.
 ///
@@ -44,6 +46,17 @@ impl Shape {
         }
     }
 
+    /// Describes a sidecar whose template the operator has not seen.
+    pub(super) fn of_sidecar(image: &str, restart_hash: &str, files: &Files) -> Self {
+        let folders = files.0.iter().map(|(folder, Source { kind, name, items })| {
+            // A template mounts the Secret of a private key as a whole, and lists none of its keys.
+            let is_whole = items.iter().any(|(_, file)| file == CERTIFICATE_KEY);
+            let keys = items.iter().filter(|_| !is_whole).map(|(key, _)| key.as_str());
+            (format!("{FILES_FOLDER}/{folder}"), source_text(kind, name, keys))
+        });
+        Self { image: image.to_owned(), restart_hash: restart_hash.to_owned(), folders: folders.collect() }
+    }
+
     /// Returns true if `value` is the path of a file that `other` lacks, or takes from another Secret or ConfigMap.
     pub(super) fn has_other_file(&self, other: &Self, value: &str) -> bool {
         let Some((folder, _)) = value.rsplit_once('/') else { return false };
@@ -64,5 +77,9 @@ fn source(volume: &Volume) -> Option<String> {
         (None, None) => return None,
     };
     let keys = items.iter().flatten().map(|item| item.key.as_str());
-    Some([kind, name].into_iter().chain(keys).collect::<Vec<_>>().join("/"))
+    Some(source_text(kind, name, keys))
+}
+
+fn source_text<'a>(kind: &'a str, name: &'a str, keys: impl Iterator<Item = &'a str>) -> String {
+    [kind, name].into_iter().chain(keys).collect::<Vec<_>>().join("/")
 }

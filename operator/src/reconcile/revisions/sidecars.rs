@@ -14,7 +14,8 @@ use crate::reconcile::outcome::Refusal;
 use crate::reconcile::validated::ValidatedBindProxy;
 
 /// The patch of `kubectl bindproxy inject` names a ConfigMap, and its workload may have no pod at the moment. The
-/// operator cannot read workloads, so it keeps this many of the newest ConfigMaps that no pod mounts.
+/// operator cannot read workloads, so it keeps this many of the newest ConfigMaps that no pod mounts. It restores any
+/// other only after a pod has asked for it.
 const KEPT_WITHOUT_PODS: usize = 10;
 
 /// Gives `wanted` the name for its shape.

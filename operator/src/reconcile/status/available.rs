@@ -3,7 +3,7 @@
 //! With two or more replicas, one may be missing.
 
 use super::judgement::Judgement;
-use super::sidecars::describe;
+use super::sidecars::{describe, warnings};
 use super::situation::Situation;
 use crate::identity::SIDECAR_LABEL;
 use crate::names::named;
@@ -63,8 +63,8 @@ fn of_sidecars(situation: &Situation<'_>, sidecars: &Sidecars) -> Judgement<Reas
         return Judgement::holds(Reason::NoPods, format!("no pod has this BindProxy's name as label {SIDECAR_LABEL}"));
     }
     let mut message = format!("{ready} of {all} sidecars are ready");
-    if let Some(trouble) = situation.first_trouble() {
-        message = format!("{message}; {trouble}");
+    for remark in situation.first_trouble().into_iter().chain(warnings(sidecars)) {
+        message = format!("{message}; {remark}");
     }
     if ready > 0 {
         Judgement::holds(Reason::PodsReady, message)

@@ -9,17 +9,20 @@ use bindproxy_status::HOW_TO_INSIST;
 
 use super::judgement::{Judgement, Status};
 use super::progressing;
-use super::sidecars::outdated;
+use super::sidecars::{other_files, outdated};
 use super::situation::{Situation, quoted};
 use crate::names::named;
+use crate::reconcile::build::sidecar;
 use crate::reconcile::observation::{PodAnswer, PodObservation, PodTrouble, Sidecars, Workload};
 use crate::reconcile::outcome::ConditionType;
+use crate::sidecar_pod::files::Files;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
     Applied,
     /// Some pods have not loaded it yet. The kubelet updates the file within about a minute; options that need a
-    /// restart come with a rollout. The message names the pods.
+    /// restart come with a rollout, and sidecars get other Secrets and ConfigMaps only in new pods. The message
+    /// names the pods.
     Pending,
     /// A pod rejected the configuration; the message has its reason. Running pods keep their previous configuration.
     Rejected,
@@ -45,13 +48,16 @@ pub fn judge(situation: &Situation<'_>, progress: progressing::Reason) -> Judgem
         Workload::StatefulSet(_) => None,
         Workload::Sidecars(sidecars) => Some(sidecars),
     };
+    // After the user has corrected the spec, a pod that cannot start keeps its sidecar until it is replaced.
+    let with_remedy =
+        |faults: Vec<String>| faults.into_iter().chain(sidecars.and_then(outdated)).collect::<Vec<_>>().join("; ");
     let refusals = refusals(situation);
     if !refusals.is_empty() {
-        return Judgement::fails(Reason::Rejected, refusals.join("; "));
+        return Judgement::fails(Reason::Rejected, with_remedy(refusals));
     }
     let mounts: Vec<String> = situation.live().filter_map(failed_mount).collect();
     if !mounts.is_empty() {
-        return Judgement::fails(Reason::MountFailed, mounts.join("; "));
+        return Judgement::fails(Reason::MountFailed, with_remedy(mounts));
     }
     if let Some(sidecars) = sidecars {
         return of_sidecars(situation, sidecars, hash);
@@ -175,6 +181,13 @@ fn of_sidecars(situation: &Situation<'_>, sidecars: &Sidecars, hash: &str) -> Ju
     if situation.live().next().is_none() {
         return Judgement::holds(Reason::NoPods, "no sidecar needs the configuration");
     }
+    // The hash covers only the paths of files, which stay the same when the spec names another Secret or ConfigMap.
+    if let Some(message) = other_files(sidecars) {
+        return Judgement::fails(Reason::Pending, message);
+    }
+    if has_unpublished_files(situation, sidecars) {
+        return Judgement::fails(Reason::Pending, "the spec names other Secrets or ConfigMaps than the sidecars mount");
+    }
     let mut reasons: Vec<String> = situation
         .answers()
         .filter(|(_, status)| !situation.is_desired(&status.config_hash))
@@ -195,4 +208,10 @@ fn of_sidecars(situation: &Situation<'_>, sidecars: &Sidecars, hash: &str) -> Ju
     }
     let reasons: Vec<String> = outdated(sidecars).into_iter().chain(reasons).collect();
     Judgement::fails(Reason::Pending, format!("waiting for configuration {hash}: {}", reasons.join("; ")))
+}
+
+/// While the BindProxy is paused, the published sidecar is that of an earlier spec.
+fn has_unpublished_files(situation: &Situation<'_>, sidecars: &Sidecars) -> bool {
+    let Ok(validated) = situation.validation else { return false };
+    situation.spec.paused && Files::of_sidecar(&sidecar(validated, "")) != Files::of_sidecar(&sidecars.published)
 }

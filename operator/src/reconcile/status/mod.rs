@@ -109,6 +109,7 @@ pub fn status(
         ready_replicas: situation::number(situation.ready().count()),
         updated_replicas: updated,
         current_replicas: current,
+        labeled_pods: sidecar.is_some().then_some(replicas),
         sidecar,
         selector: Some(identity.selector_text()),
         config_hash: config_hash(&situation),

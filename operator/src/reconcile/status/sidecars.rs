@@ -1,4 +1,4 @@
-//! Names the pods whose sidecar is missing or outdated, with the commands that update them.
+//! Names the pods whose sidecar is missing, outdated, or misplaced, with the commands that correct them.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,22 @@ const MAX_NAMED_PODS: usize = 5;
 const MAX_COMMANDS: usize = 10;
 
 pub(super) fn outdated(sidecars: &Sidecars) -> Option<String> {
-    (!sidecars.outdated.is_empty()).then(|| format!("pods have an outdated sidecar: {}", describe(&sidecars.outdated)))
+    finding("pods have an outdated sidecar", &sidecars.outdated)
+}
+
+pub(super) fn other_files(sidecars: &Sidecars) -> Option<String> {
+    finding("pods mount other Secrets or ConfigMaps than the spec names", &sidecars.with_other_files)
+}
+
+/// These make no condition false, because the pods may work as their author intends. The plugin looks for the prefix.
+pub(super) fn warnings(sidecars: &Sidecars) -> impl Iterator<Item = String> {
+    let late = "warning: an init container runs before the sidecar and cannot log in through it";
+    let exposed = "warning: hostNetwork exposes the sidecar's admin API to the node";
+    finding(late, &sidecars.starting_late).into_iter().chain(finding(exposed, &sidecars.on_host_network))
+}
+
+fn finding(problem: &str, pods: &[PodToUpdate]) -> Option<String> {
+    (!pods.is_empty()).then(|| format!("{problem}: {}", describe(pods)))
 }
 
 /// Groups the pods by the command that updates them.

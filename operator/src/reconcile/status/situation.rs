@@ -7,7 +7,7 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::judgement::{Judgement, clipped};
 use crate::crd::{BindProxySpec, BindProxyStatus, Mode};
-use crate::reconcile::build::revision_of;
+use crate::reconcile::build::is_current;
 use crate::reconcile::observation::{Observation, PodAnswer, PodObservation, Workload};
 use crate::reconcile::outcome::{ConditionType, Refusal};
 use crate::reconcile::validated::ValidatedBindProxy;
@@ -96,14 +96,14 @@ impl<'a> Situation<'a> {
     }
 
     pub(super) fn has_old_revision(&self, pod: &PodObservation) -> bool {
-        let newest = match &self.observation.workload {
-            Workload::Absent => None,
-            Workload::StatefulSet(set) => set.status.as_ref().and_then(|status| status.update_revision.as_deref()),
-            Workload::Sidecars(sidecars) => revision_of(&sidecars.published),
-        };
-        match (newest, pod.revision.as_deref()) {
-            (Some(newest), Some(revision)) => newest != revision,
-            (None, _) | (_, None) => false,
+        let Some(revision) = pod.revision.as_deref() else { return false };
+        match &self.observation.workload {
+            Workload::Absent => false,
+            Workload::StatefulSet(set) => {
+                let newest = set.status.as_ref().and_then(|status| status.update_revision.as_deref());
+                newest.is_some_and(|newest| newest != revision)
+            }
+            Workload::Sidecars(sidecars) => !is_current(revision, &sidecars.published),
         }
     }
 

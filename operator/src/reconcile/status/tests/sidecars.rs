@@ -7,7 +7,14 @@ use crate::reconcile::observation::{PodToUpdate, Sidecars};
 fn with_sidecars(number: usize, change: impl FnOnce(&mut Sidecars)) -> Case {
     let container = json!({"env": [{"name": "SIDECAR_REVISION", "value": "corp-new"}]});
     let published = Sidecar { container, volume: json!({}), image_pull_secrets: Vec::new() };
-    let mut sidecars = Sidecars { published, missing: Vec::new(), outdated: Vec::new() };
+    let mut sidecars = Sidecars {
+        published,
+        missing: Vec::new(),
+        outdated: Vec::new(),
+        with_other_files: Vec::new(),
+        starting_late: Vec::new(),
+        on_host_network: Vec::new(),
+    };
     change(&mut sidecars);
     Case::healthy().with(|case| {
         case.spec.mode = Mode::Sidecar;
@@ -61,4 +68,49 @@ fn sidecars_that_never_answer_are_not_reported_as_configured() {
 fn a_rejected_spec_keeps_the_published_sidecar() {
     let refused = with_sidecars(1, |_| ()).reconciled().refused(RefusalReason::InvalidSpec);
     assert_eq!(refused.status().sidecar, refused.previous.sidecar);
+}
+
+#[test]
+fn a_pod_with_other_files_is_pending_although_it_reports_the_hash() {
+    let case = with_sidecars(2, |sidecars| sidecars.with_other_files = vec![to_update("corp-1")]);
+    let case = case.with(|case| case.previous = with_sidecars(2, |_| ()).status());
+    check("other files", &case, "Ready=False/ConfigPending ConfigApplied=False/Pending");
+    assert!(text(&case, "Ready").ends_with("than the spec names: for corp-1, restart it"));
+}
+
+#[test]
+fn a_paused_spec_that_names_other_files_is_not_ready() {
+    let paused = |change: fn(&mut Sidecars)| with_sidecars(2, change).with(|case| case.spec.paused = true);
+    check("the same", &paused(|_| ()), "Ready=True/Paused");
+    let with_secret = paused(|sidecars| {
+        let secret = json!({"secret": {"name": "old", "items": [{"key": "password", "path": "directory/password"}]}});
+        sidecars.published.volume = json!({"name": "bindproxy-files", "projected": {"sources": [{}, secret]}});
+    });
+    check("others", &with_secret, "Ready=False/Paused ConfigApplied=False/Pending");
+}
+
+#[test]
+fn an_outdated_pod_that_cannot_mount_its_files_is_named_with_the_remedy() {
+    let case = with_sidecars(2, |sidecars| sidecars.outdated = vec![to_update("corp-1")])
+        .with_pod(1, |pod| pod.trouble = Some(PodTrouble::MountFailed("secret not found".into())));
+    check("stuck", &case, "Ready=False/ConfigPending ConfigApplied=False/MountFailed");
+    assert!(text(&case, "Ready").ends_with("for corp-1, restart it"));
+}
+
+#[test]
+fn misplaced_sidecars_are_named_in_a_warning() {
+    let case = with_sidecars(2, |sidecars| {
+        sidecars.starting_late = vec![to_update("corp-0")];
+        sidecars.on_host_network = vec![to_update("corp-1")];
+    });
+    check("misplaced", &case, "Ready=True/Ready Available=True/PodsReady");
+    let message = text(&case, "Available");
+    assert_eq!(message.matches("; warning: ").count(), 2, "{message}");
+    assert!(message.contains("through it: for corp-0") && message.contains("to the node: for corp-1"), "{message}");
+}
+
+#[test]
+fn only_sidecars_report_the_number_of_labeled_pods() {
+    let case = with_sidecars(4, |sidecars| sidecars.missing = vec![to_update("corp-9")]);
+    assert_eq!((case.status().labeled_pods, Case::healthy().status().labeled_pods), (Some(5), None));
 }

@@ -1,0 +1,137 @@
+//! The ConfigMaps that the operator restores for pods with a saved patch.
+
+use std::fs;
+use std::sync::Arc;
+
+use bindproxy_operator::crd::{Mode, Sidecar};
+use bindproxy_operator::owned::Ours;
+use bindproxy_operator::reconcile::build::{build_for_sidecars, sidecar};
+use bindproxy_operator::reconcile::revisions::releases::{RELEASE_ANNOTATION, Release};
+use bindproxy_operator::reconcile::revisions::saved_patches::missing_config_maps;
+use bindproxy_operator::reconcile::revisions::sidecars::make_room;
+use bindproxy_operator::reconcile::validated::ValidatedBindProxy;
+use bindproxy_operator::sidecar_pod::reduce;
+use k8s_openapi::api::core::v1::{ConfigMap, Pod};
+use kube::ResourceExt as _;
+use serde_json::{Value, json};
+
+use crate::rendering::{all_there, folder, judge, stored};
+use crate::sidecars::{published, wiki};
+
+const SAVED: &str = "wiki-sidecar-config-0123abcd";
+
+fn pod(Sidecar { container, volume, image_pull_secrets: _ }: Sidecar) -> Arc<Pod> {
+    let spec = json!({"containers": [], "initContainers": [container], "volumes": [volume]});
+    let mut pod = serde_json::from_value(json!({"spec": spec})).unwrap();
+    reduce(&mut pod);
+    Arc::new(pod)
+}
+
+/// Returns an empty namespace with one pod, whose patch was saved for `earlier`.
+fn with_patch_of(earlier: &ValidatedBindProxy) -> Ours {
+    Ours { pods: vec![pod(sidecar(earlier, SAVED))], ..Ours::default() }
+}
+
+fn missing(proxy: &ValidatedBindProxy, ours: &Ours) -> Vec<ConfigMap> {
+    missing_config_maps(proxy, &published(proxy).0, ours)
+}
+
+fn file(config_map: &ConfigMap) -> Value {
+    serde_saphyr::from_str(&config_map.data.as_ref().unwrap()["bindproxy.yaml"]).unwrap()
+}
+
+#[test]
+fn a_patch_for_the_same_spec_gets_the_same_config_map_under_its_own_name() {
+    let mut seen = 0;
+    for entry in fs::read_dir(folder()).unwrap() {
+        let text = fs::read_to_string(entry.unwrap().path()).unwrap();
+        let mut bind_proxy = stored(text.rsplit("\n---\n").next().unwrap());
+        bind_proxy.metadata.name = Some("wiki".to_owned());
+        bind_proxy.spec.mode = Mode::Sidecar;
+        bind_proxy.spec.image = None;
+        let Ok(proxy) = judge(&bind_proxy, &all_there(&bind_proxy)) else { continue };
+        let mut expected = build_for_sidecars(&proxy).unwrap().config_map;
+        make_room(&proxy, &mut expected, &Ours::default()).unwrap();
+        expected.metadata.name = Some(SAVED.to_owned());
+        assert_eq!(missing(&proxy, &with_patch_of(&proxy)), [expected]);
+        seen += 1;
+    }
+    assert!(seen >= 25, "{seen}");
+}
+
+#[test]
+fn a_restored_config_map_is_not_restored_again_and_receives_later_changes() {
+    let mut ours = with_patch_of(&wiki("image: {tag: 0.8.0}").unwrap());
+    ours.config_maps = missing(&wiki("").unwrap(), &ours).into_iter().map(Arc::new).collect();
+    let changed = wiki("cache: {ttlSeconds: 1000}").unwrap();
+    assert_eq!(missing(&changed, &ours), []);
+    let earlier = make_room(&changed, &mut build_for_sidecars(&changed).unwrap().config_map, &ours).unwrap();
+    assert_eq!(file(&earlier.kept[0])["cache"]["ttlSeconds"], 1000);
+}
+
+#[test]
+fn only_names_of_the_operators_pattern_are_restored() {
+    let proxy = wiki("").unwrap();
+    let wanted = published(&proxy).0;
+    for name in [
+        "ldap-ca",
+        "wiki-sidecar-config",
+        "wiki-sidecar-config-0123ABCD",
+        "wiki-sidecar-config-0123abcde",
+        "wiki-config-0123abcd",
+        "other-sidecar-config-0123abcd",
+        &wanted,
+    ] {
+        let ours = Ours { pods: vec![pod(sidecar(&proxy, name))], ..Ours::default() };
+        assert_eq!(missing(&proxy, &ours), [], "{name}");
+    }
+}
+
+#[test]
+fn at_most_ten_are_restored_however_many_pods_ask() {
+    let proxy = wiki("").unwrap();
+    let pods = (0..60).map(|number| pod(sidecar(&proxy, &format!("wiki-sidecar-config-{:08x}", number / 2))));
+    let mut ours = Ours { pods: pods.collect(), ..Ours::default() };
+    ours.config_maps = missing(&proxy, &ours).into_iter().map(Arc::new).collect();
+    assert_eq!(ours.config_maps.len(), 10);
+    assert_eq!(missing(&proxy, &ours), []);
+}
+
+#[test]
+fn an_earlier_image_gets_only_the_fields_of_its_release() {
+    let spec = "directory: {}, softLockout: {extraGuesses: 7}";
+    let proxy = wiki(spec).unwrap();
+    let patch_with = |tag: &str| with_patch_of(&wiki(&format!("{spec}, image: {{tag: {tag}}}")).unwrap());
+    for (tag, has_guess_limit, has_applications) in
+        [("0.2.0", false, false), ("v0.4.0", true, false), ("0.8.0", true, true), ("mirrored", true, true)]
+    {
+        let file = file(&missing(&proxy, &patch_with(tag))[0]);
+        let found = (file["softLockout"].get("extraGuesses").is_some(), file.get("applications").is_some());
+        assert_eq!((found, file["softLockout"].is_object()), ((has_guess_limit, has_applications), true), "{tag}");
+    }
+    assert_eq!(Release::named("0.8.0"), Some(Release::FIRST_WITH_SIDECARS));
+
+    let mut ours = patch_with("mirrored");
+    let mut other = missing(&proxy, &ours).remove(0);
+    other.metadata.name = Some("wiki-sidecar-config-ffffffff".to_owned());
+    other.annotations_mut().insert(RELEASE_ANNOTATION.to_owned(), "0.4.0".to_owned());
+    ours.config_maps.push(Arc::new(other));
+    assert_eq!(file(&missing(&proxy, &ours)[0]).get("applications"), None, "other pods have reported the release");
+}
+
+#[test]
+fn parts_whose_files_are_newer_than_the_patch_are_left_out_if_logins_work_without_them() {
+    let ours = with_patch_of(&wiki("").unwrap());
+    let with = |spec: &str| {
+        let bind_proxy = stored(&format!("metadata: {{name: wiki}}\nspec: {{mode: Sidecar, {spec}}}"));
+        missing(&judge(&bind_proxy, &all_there(&bind_proxy)).unwrap(), &ours).first().map(file)
+    };
+    let old = "{name: dc1, host: dc1.corp.example}";
+    let new = "{name: dc2, host: dc2.corp.example, tls: {ca: {kind: ConfigMap, name: ca}}}";
+    let reader = "directory: {credentialsSecretRef: {name: reader}}, softLockout: {}";
+    let file = with(&format!("upstreams: [{old}, {new}], {reader}")).unwrap();
+    assert_eq!(file["upstreams"].as_array().unwrap().len(), 1);
+    assert_eq!((file.get("directory"), file.get("softLockout")), (None, None));
+    assert_eq!(with(&format!("upstreams: [{new}]")), None);
+    assert_eq!(with(&format!("upstreams: [{old}], cache: {{keySecretRef: {{name: own, key: key}}}}")), None);
+}
