@@ -25,7 +25,7 @@ spec:
     - jsonPath: .status.readyReplicas
       name: Replicas
       type: integer
-    - jsonPath: .spec.replicas
+    - jsonPath: ..['status.labeledPods','spec.replicas']
       name: Desired
       type: integer
     - jsonPath: .status.upstreamSummary
@@ -3214,6 +3214,10 @@ spec:
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
+              labeledPods:
+                description: "With `mode: Sidecar`, the number of pods that have the label `bindproxy.io/sidecar`."
+                format: int32
+                type: integer
               observedGeneration:
                 description: >-
                   The generation of the spec that this status describes. It is -1 until the
