@@ -19,6 +19,7 @@ rules:
 - apiGroups: [""]
   resources: [pods/log]         # for kubectl bindproxy report --bundle
   verbs: [get]
+# With image.pullSecrets, kubectl bindproxy inject also reads the workload and its ServiceAccount, and warns if it cannot.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -58,7 +58,12 @@ pub struct Conditions {
 }
 
 pub fn is_ready(bind_proxy: &BindProxy) -> bool {
-    ready_condition(bind_proxy).is_some_and(|condition| condition.status == "True")
+    ready_condition(bind_proxy).is_some_and(|condition| condition.status == "True" && is_current(condition, bind_proxy))
+}
+
+/// Returns false if the condition describes an earlier spec.
+fn is_current(condition: &Condition, bind_proxy: &BindProxy) -> bool {
+    condition.observed_generation >= bind_proxy.metadata.generation
 }
 
 fn ready_condition(bind_proxy: &BindProxy) -> Option<&Condition> {
@@ -85,6 +90,9 @@ pub fn status(bind_proxies: &[(BindProxy, Option<String>)]) -> String {
         match ready_condition(one) {
             Some(condition) if condition.status != "True" => {
                 let _ = writeln!(text, "  {}: {}", condition.reason, condition.message);
+            }
+            Some(condition) if !is_current(condition, one) => {
+                text.push_str("  The operator has not looked at the latest change yet: is it running?\n");
             }
             Some(_) => {
                 let _ = week.iter().try_for_each(|week| writeln!(text, "  {week}"));
@@ -136,6 +144,7 @@ pub fn conditions(bind_proxy: &BindProxy) -> Conditions {
             // Outdated sidecars keep working.
             ("Progressing", "False") if reason == "SidecarOutdated" => "WARN",
             ("Accepted", "True") if message.starts_with("the spec is valid; ") => "WARN",
+            ("Available", "True") if message.contains("; warning: ") => "WARN",
             (_, "True") => "ok  ",
             // Only a warning: accounts may still be locked out, but logins work.
             ("LockoutSafe", "False") => "WARN",
@@ -264,6 +273,27 @@ mod tests {
              ?     PeersConnected=Unknown/NoPods: there is no pod\n"
         );
         assert!(!is_good);
+    }
+
+    #[test]
+    fn a_change_that_the_operator_has_not_seen_is_not_ready() {
+        let mut ready = condition("Ready", "True", "Ready", "");
+        ready["observedGeneration"] = 1.into();
+        let mut corp = bind_proxy("corp", json!({"conditions": [ready]}));
+        corp.metadata.generation = Some(1);
+        assert!(is_ready(&corp));
+        corp.metadata.generation = Some(2);
+        assert!(!is_ready(&corp));
+        assert!(status(&[(corp, None)]).contains("has not looked at the latest change"));
+    }
+
+    #[test]
+    fn a_warning_about_sidecars_is_shown_by_status_and_check_and_is_no_failure() {
+        let available = condition("Available", "True", "PodsReady", "1 of 1 sidecars are ready; warning: hostNetwork");
+        let wiki = bind_proxy("wiki", json!({"conditions": [condition("Ready", "True", "Ready", ""), available]}));
+        let Conditions { text, is_good } = conditions(&wiki);
+        assert!(is_good && text.contains("WARN  Available=True/PodsReady: "), "{text}");
+        assert!(status(&[(wiki, None)]).contains("warning: hostNetwork"));
     }
 
     #[test]

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use anyhow::{Context as _, anyhow, bail};
 use bindproxy_client::{Answer, Form, Verb};
 use clap::Args;
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
-use kube::api::{Api, ApiResource, ListParams, LogParams};
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod, ServiceAccount};
+use kube::api::{Api, ApiResource, DynamicObject, ListParams, LogParams};
 use kube::core::GroupVersionKind;
 use kube::{Client, ResourceExt as _};
 
@@ -156,6 +156,20 @@ impl Cluster {
         let container = Some(CONTAINER.to_owned());
         let parameters = LogParams { container, previous, ..LogParams::default() };
         pods.logs(&pod.name_any(), &parameters).await.map_err(api_server_message)
+    }
+
+    pub async fn service_account(&self, name: &str) -> anyhow::Result<ServiceAccount> {
+        let accounts: Api<ServiceAccount> = Api::namespaced(self.client.clone(), &self.namespace);
+        let found = accounts.get(name).await.map_err(api_server_message);
+        found.with_context(|| format!("the ServiceAccount {name} cannot be read"))
+    }
+
+    /// Returns the fields of an object, apart from its metadata.
+    pub async fn object(&self, kind: &GroupVersionKind, name: &str) -> anyhow::Result<serde_json::Value> {
+        let resource = ApiResource::from_gvk(kind);
+        let objects: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), &self.namespace, &resource);
+        let found = objects.get(name).await.map_err(api_server_message);
+        Ok(found.with_context(|| format!("the {} {name} cannot be read", kind.kind))?.data)
     }
 
     fn api(&self) -> Api<BindProxy> {

@@ -2,9 +2,10 @@
 
 use anyhow::bail;
 use clap::{Args, ValueEnum};
+use kube::core::GroupVersionKind;
 use serde_json::{Value, json};
 
-use crate::bind_proxy::BindProxy;
+use crate::bind_proxy::{BindProxy, Sidecar};
 use crate::cluster::SIDECAR_LABEL;
 
 /// Lets the operator name the command that updates the sidecar.
@@ -16,8 +17,9 @@ const PRE_STOP_SECONDS: u32 = 15;
 pub struct InjectArgs {
     /// Kind of the workload that you patch.
     #[arg(long, value_enum, default_value_t, ignore_case = true)]
-    kind: Kind,
-    /// Do not delay the shutdown of a Deployment's pods by 15 seconds. Use this if their grace period is below 25 seconds.
+    pub kind: Kind,
+    /// Do not delay the shutdown of a Deployment's pods by 15 seconds. Use this with the Recreate strategy, or if their
+    /// grace period is below 25 seconds.
     #[arg(long)]
     no_pre_stop: bool,
     /// User ID of the sidecar. Required if the pod runs as root.
@@ -27,13 +29,26 @@ pub struct InjectArgs {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "lower")]
-enum Kind {
+pub enum Kind {
     #[default]
     Deployment,
     StatefulSet,
     DaemonSet,
     Job,
     CronJob,
+}
+
+impl Kind {
+    pub fn group_version_kind(self) -> GroupVersionKind {
+        let (group, kind) = match self {
+            Self::Deployment => ("apps", "Deployment"),
+            Self::StatefulSet => ("apps", "StatefulSet"),
+            Self::DaemonSet => ("apps", "DaemonSet"),
+            Self::Job => ("batch", "Job"),
+            Self::CronJob => ("batch", "CronJob"),
+        };
+        GroupVersionKind::gvk(group, "v1", kind)
+    }
 }
 
 impl InjectArgs {
@@ -49,8 +64,8 @@ impl InjectArgs {
     }
 }
 
-/// Returns a strategic merge patch.
-pub fn patch(bind_proxy: &BindProxy, arguments: &InjectArgs) -> anyhow::Result<Value> {
+/// Returns the sidecar of the current spec.
+pub fn sidecar(bind_proxy: &BindProxy) -> anyhow::Result<&Sidecar> {
     let name = bind_proxy.metadata.name.as_deref().unwrap_or_default();
     if !bind_proxy.spec.is_sidecar() {
         bail!("the BindProxy {name} has no sidecars: create one with mode: Sidecar");
@@ -58,6 +73,13 @@ pub fn patch(bind_proxy: &BindProxy, arguments: &InjectArgs) -> anyhow::Result<V
     let Some(sidecar) = bind_proxy.status.as_ref().and_then(|status| status.current_sidecar(bind_proxy)) else {
         bail!("the operator has not accepted the BindProxy {name} as it is now: kubectl bindproxy status shows why");
     };
+    Ok(sidecar)
+}
+
+/// Returns a strategic merge patch. `inherited` has the pull Secrets of the application's ServiceAccount.
+pub fn patch(bind_proxy: &BindProxy, arguments: &InjectArgs, inherited: &[String]) -> anyhow::Result<Value> {
+    let name = bind_proxy.metadata.name.as_deref().unwrap_or_default();
+    let sidecar = sidecar(bind_proxy)?;
     let mut container = sidecar.container.clone();
     let sleeps = arguments.kind == Kind::Deployment && !arguments.no_pre_stop;
     let lifecycle = sleeps.then(|| json!({"preStop": {"sleep": {"seconds": PRE_STOP_SECONDS}}}));
@@ -68,7 +90,13 @@ pub fn patch(bind_proxy: &BindProxy, arguments: &InjectArgs) -> anyhow::Result<V
     }
     let mut pod = json!({"initContainers": [container], "volumes": [sidecar.volume]});
     if !sidecar.image_pull_secrets.is_empty() {
-        pod["imagePullSecrets"] = json!(sidecar.image_pull_secrets);
+        let mut secrets = Vec::new();
+        for secret in inherited.iter().map(|name| json!({"name": name})).chain(sidecar.image_pull_secrets.clone()) {
+            if !secrets.contains(&secret) {
+                secrets.push(secret);
+            }
+        }
+        pod["imagePullSecrets"] = json!(secrets);
     }
     let metadata =
         json!({"labels": {SIDECAR_LABEL: name}, "annotations": {OPTIONS_ANNOTATION: arguments.as_options()}});
@@ -96,22 +124,36 @@ mod tests {
 
     #[test]
     fn only_a_deployment_sleeps_and_a_cron_job_is_patched_in_its_job_template() {
-        let template = &patch(&wiki("Sidecar", "True", 2), &InjectArgs::default()).unwrap()["spec"]["template"];
+        let template = &patch(&wiki("Sidecar", "True", 2), &InjectArgs::default(), &[]).unwrap()["spec"]["template"];
         assert_eq!(template["metadata"]["labels"], json!({"bindproxy.io/sidecar": "wiki"}));
         assert_eq!(template["spec"]["initContainers"][0]["lifecycle"]["preStop"]["sleep"]["seconds"], 15);
 
         let arguments = InjectArgs { kind: Kind::CronJob, no_pre_stop: false, run_as_user: Some(1000) };
         let template =
-            &patch(&wiki("Sidecar", "True", 2), &arguments).unwrap()["spec"]["jobTemplate"]["spec"]["template"];
+            &patch(&wiki("Sidecar", "True", 2), &arguments, &[]).unwrap()["spec"]["jobTemplate"]["spec"]["template"];
         let container = &template["spec"]["initContainers"][0];
         assert_eq!((&container["lifecycle"], &container["securityContext"]["runAsUser"]), (&Value::Null, &json!(1000)));
         assert_eq!(template["metadata"]["annotations"][OPTIONS_ANNOTATION], "--kind=cronjob --run-as-user=1000");
     }
 
     #[test]
+    fn the_secrets_of_the_service_account_are_listed_only_beside_those_of_the_sidecar() {
+        let secrets = |bind_proxy: &BindProxy| {
+            let inherited = ["own".to_owned(), "shared".to_owned()];
+            let patch = patch(bind_proxy, &InjectArgs::default(), &inherited).unwrap();
+            patch["spec"]["template"]["spec"]["imagePullSecrets"].clone()
+        };
+        let mut bind_proxy = json!(wiki("Sidecar", "True", 2));
+        assert_eq!(secrets(&serde_json::from_value(bind_proxy.clone()).unwrap()), Value::Null);
+        bind_proxy["status"]["sidecar"]["imagePullSecrets"] = json!([{"name": "shared"}, {"name": "proxy"}]);
+        let all = json!([{"name": "own"}, {"name": "shared"}, {"name": "proxy"}]);
+        assert_eq!(secrets(&serde_json::from_value(bind_proxy).unwrap()), all);
+    }
+
+    #[test]
     fn no_patch_is_printed_for_another_mode_a_rejected_spec_or_a_change_that_the_operator_has_not_seen() {
         for bind_proxy in [wiki("StatefulSet", "True", 2), wiki("Sidecar", "False", 2), wiki("Sidecar", "True", 1)] {
-            assert!(patch(&bind_proxy, &InjectArgs::default()).is_err());
+            assert!(patch(&bind_proxy, &InjectArgs::default(), &[]).is_err());
         }
     }
 }

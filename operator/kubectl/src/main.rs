@@ -14,6 +14,7 @@ mod bundle;
 mod cluster;
 mod inject;
 mod kubeconfig;
+mod pull_secrets;
 mod redact;
 mod week;
 
@@ -98,6 +99,10 @@ enum Command {
         name: Option<String>,
         #[command(flatten)]
         options: inject::InjectArgs,
+        /// ServiceAccount of the workload, whose pull Secrets the patch keeps if the BindProxy has image.pullSecrets
+        /// [default: that of the workload with the BindProxy's name].
+        #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+        service_account: Option<String>,
     },
     /// Summarize prevented lockouts and list the devices to fix, or collect data for a bug report.
     Report {
@@ -158,9 +163,8 @@ async fn run(Cli { cluster, command }: Cli) -> anyhow::Result<bool> {
             return print(&terminal::lines(&bind_proxy::status(&with_weeks)), is_good);
         }
         Command::Check { name } => return check(&cluster, name.as_deref()).await,
-        Command::Inject { name, options } => {
-            let patch = inject::patch(&cluster.bind_proxy(name.as_deref()).await?, &options)?;
-            return print(&format!("{patch:#}\n"), true);
+        Command::Inject { name, options, service_account } => {
+            return print_patch(&cluster, name.as_deref(), &options, service_account).await;
         }
         Command::Report { name, bundle: Some(file), days: _, output: _ } => {
             let text = bundle::text(&cluster, name.as_deref()).await?;
@@ -206,6 +210,26 @@ async fn check(cluster: &Cluster, name: Option<&str>) -> anyhow::Result<bool> {
     let pods = cluster.pods(bind_proxy.metadata.name.as_deref()).await?;
     let answer = cluster.ask_any(&pods, &Verb::Check, Form::Text).await?;
     Ok(print(&in_terms_of_spec(&answer.text), answer.is_good)? && is_good)
+}
+
+async fn print_patch(
+    cluster: &Cluster,
+    name: Option<&str>,
+    options: &inject::InjectArgs,
+    service_account: Option<String>,
+) -> anyhow::Result<bool> {
+    let bind_proxy = cluster.bind_proxy(name).await?;
+    let inherited = if inject::sidecar(&bind_proxy)?.image_pull_secrets.is_empty() {
+        pull_secrets::Inherited::default()
+    } else {
+        let name = bind_proxy.metadata.name.as_deref().unwrap_or_default();
+        pull_secrets::inherited(cluster, service_account, options.kind, name).await
+    };
+    for warning in &inherited.warnings {
+        let _ = writeln!(io::stderr(), "kubectl bindproxy: warning: {}", terminal::lines(warning));
+    }
+    let patch = inject::patch(&bind_proxy, options, &inherited.names)?;
+    print(&format!("{patch:#}\n"), true)
 }
 
 /// Returns `is_good`.
