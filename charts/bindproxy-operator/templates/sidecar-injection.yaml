@@ -58,11 +58,14 @@ securityContext:
   expression: >-
     has(object.spec.securityContext) && has(object.spec.securityContext.runAsUser) && object.spec.securityContext.runAsUser == 0
 # A sleep of 15 s lets the replacement of an evicted pod copy the cache. It would only delay a Job or a StatefulSet, and
-# it would make a pod with a shorter grace period invalid.
+# it would make a pod with a shorter grace period invalid. A pod does not show its Deployment's strategy, so `Recreate`
+# needs the annotation.
 - name: sleeps
   expression: >-
     has(object.metadata.ownerReferences) && object.metadata.ownerReferences.exists(o, o.kind == "ReplicaSet")
     && object.spec.terminationGracePeriodSeconds >= 25
+    && !(has(object.metadata.annotations) && "bindproxy.io/no-pre-stop" in object.metadata.annotations
+    && object.metadata.annotations["bindproxy.io/no-pre-stop"] == "true")
 {{- end }}
 
 {{- define "bindproxy-operator.mutatingPolicyAPI" -}}

@@ -45,7 +45,7 @@ spec:
     - name: pullSecrets
       expression: >-
         (has(variables.sidecar.imagePullSecrets) ? variables.sidecar.imagePullSecrets : []).filter(s,
-        !(has(object.spec.imagePullSecrets) && object.spec.imagePullSecrets.exists(own, own.name == s.name)))
+        !(has(object.spec.imagePullSecrets) && object.spec.imagePullSecrets.exists(own, has(own.name) && own.name == s.name)))
   mutations:
     - patchType: JSONPatch
       jsonPatch:
@@ -83,7 +83,29 @@ spec:
       messageExpression: >-
         "this namespace has no accepted BindProxy " + object.metadata.labels["bindproxy.io/sidecar"]
         + " with mode Sidecar; create it, or correct the label bindproxy.io/sidecar"
-    - expression: '!(has(object.spec.hostNetwork) && object.spec.hostNetwork)'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  {{- include "bindproxy-operator.metadata" (dict "root" $ "name" $name "namespace" "") | nindent 2 }}
+spec:
+  policyName: {{ $name }}
+  validationActions: [{{ ternary "Warn" "Deny" (eq .Values.sidecarInjection.failurePolicy "Ignore") }}]
+{{- $name = printf "%s-sidecar-host-network" (include "bindproxy-operator.fullname" .) }}
+---
+# A policy of its own, because it also rejects pods with `failurePolicy: Ignore`.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  {{- include "bindproxy-operator.metadata" (dict "root" $ "name" $name "namespace" "") | nindent 2 }}
+spec:
+  failurePolicy: {{ .Values.sidecarInjection.failurePolicy }}
+  matchConstraints:
+    {{- include "bindproxy-operator.labeledPods" . | nindent 4 }}
+  validations:
+    - expression: >-
+        !(has(object.spec.hostNetwork) && object.spec.hostNetwork
+        && has(object.spec.initContainers) && object.spec.initContainers.exists(c, c.name == "bindproxy"))
       message: a pod with hostNetwork would expose the sidecar's admin API to the node; remove hostNetwork or the label bindproxy.io/sidecar
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -196,3 +196,14 @@ fn the_notes_name_the_next_three_commands() {
         assert!(notes.contains(command), "{command}: {notes}");
     }
 }
+
+#[test]
+fn the_notes_teach_account_state_tracking_and_sidecars_from_a_bind_proxy() {
+    let (notes, example) = notes();
+    let secret = example["spec"]["directory"]["credentialsSecretRef"]["name"].as_str().unwrap();
+    for part in
+        [&format!("kubectl create secret generic {secret} -n mail"), "mode: Sidecar", "sidecarInjection.enabled"]
+    {
+        assert!(notes.contains(part), "{part}: {notes}");
+    }
+}
