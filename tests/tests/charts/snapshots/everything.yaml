@@ -595,11 +595,14 @@ spec:
       expression: >-
         has(object.spec.securityContext) && has(object.spec.securityContext.runAsUser) && object.spec.securityContext.runAsUser == 0
     # A sleep of 15 s lets the replacement of an evicted pod copy the cache. It would only delay a Job or a StatefulSet, and
-    # it would make a pod with a shorter grace period invalid.
+    # it would make a pod with a shorter grace period invalid. A pod does not show its Deployment's strategy, so `Recreate`
+    # needs the annotation.
     - name: sleeps
       expression: >-
         has(object.metadata.ownerReferences) && object.metadata.ownerReferences.exists(o, o.kind == "ReplicaSet")
         && object.spec.terminationGracePeriodSeconds >= 25
+        && !(has(object.metadata.annotations) && "bindproxy.io/no-pre-stop" in object.metadata.annotations
+        && object.metadata.annotations["bindproxy.io/no-pre-stop"] == "true")
   mutations:
     # JSONPatch, because an apply configuration does not allow atomic lists such as capabilities.drop. Missing arrays are
     # created first. The sidecar comes first, so that other init containers can log in through it.
@@ -669,15 +672,18 @@ spec:
       expression: >-
         has(object.spec.securityContext) && has(object.spec.securityContext.runAsUser) && object.spec.securityContext.runAsUser == 0
     # A sleep of 15 s lets the replacement of an evicted pod copy the cache. It would only delay a Job or a StatefulSet, and
-    # it would make a pod with a shorter grace period invalid.
+    # it would make a pod with a shorter grace period invalid. A pod does not show its Deployment's strategy, so `Recreate`
+    # needs the annotation.
     - name: sleeps
       expression: >-
         has(object.metadata.ownerReferences) && object.metadata.ownerReferences.exists(o, o.kind == "ReplicaSet")
         && object.spec.terminationGracePeriodSeconds >= 25
+        && !(has(object.metadata.annotations) && "bindproxy.io/no-pre-stop" in object.metadata.annotations
+        && object.metadata.annotations["bindproxy.io/no-pre-stop"] == "true")
     - name: pullSecrets
       expression: >-
         (has(variables.sidecar.imagePullSecrets) ? variables.sidecar.imagePullSecrets : []).filter(s,
-        !(has(object.spec.imagePullSecrets) && object.spec.imagePullSecrets.exists(own, own.name == s.name)))
+        !(has(object.spec.imagePullSecrets) && object.spec.imagePullSecrets.exists(own, has(own.name) && own.name == s.name)))
   mutations:
     - patchType: JSONPatch
       jsonPatch:
@@ -816,7 +822,39 @@ spec:
       messageExpression: >-
         "this namespace has no accepted BindProxy " + object.metadata.labels["bindproxy.io/sidecar"]
         + " with mode Sidecar; create it, or correct the label bindproxy.io/sidecar"
-    - expression: '!(has(object.spec.hostNetwork) && object.spec.hostNetwork)'
+---
+# Source: bindproxy-operator/templates/sidecar-label.yaml
+# A policy of its own, because it also rejects pods with `failurePolicy: Ignore`.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bp-bpo-sidecar-host-network
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: bp
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: bpo
+    app.kubernetes.io/part-of: bindproxy
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
+    team: identity
+  annotations:
+    example.org/owner: identity@example.org
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+        - {key: bindproxy.io/sidecar, operator: Exists}
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE]
+        resources: [pods]
+  validations:
+    - expression: >-
+        !(has(object.spec.hostNetwork) && object.spec.hostNetwork
+        && has(object.spec.initContainers) && object.spec.initContainers.exists(c, c.name == "bindproxy"))
       message: a pod with hostNetwork would expose the sidecar's admin API to the node; remove hostNetwork or the label bindproxy.io/sidecar
 ---
 # Source: bindproxy-operator/templates/sidecar-label.yaml
@@ -837,6 +875,26 @@ metadata:
     example.org/owner: identity@example.org
 spec:
   policyName: bp-bpo-sidecar-by-label
+  validationActions: [Deny]
+---
+# Source: bindproxy-operator/templates/sidecar-label.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bp-bpo-sidecar-host-network
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: bp
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: bpo
+    app.kubernetes.io/part-of: bindproxy
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: bindproxy-operator-0.9.0
+    team: identity
+  annotations:
+    example.org/owner: identity@example.org
+spec:
+  policyName: bp-bpo-sidecar-host-network
   validationActions: [Deny]
 ---
 # Source: bindproxy-operator/templates/tests/test.yaml
