@@ -2,6 +2,7 @@
 # build-release.sh [COMMIT...]   builds the proxy of these releases, or of all in tests/releases, from the history of git,
 #                                and prints the path of each program
 # build-release.sh --operator [COMMIT...]   the same for the operator, by default that of the newest release
+# build-release.sh --plugin [COMMIT...]     the same for the kubectl plugin
 #
 # The programs are static, so that they also run in an image, and are kept by commit in the cache of tests/cluster/paths.sh.
 set -euo pipefail
@@ -10,8 +11,12 @@ set -euo pipefail
 
 mapfile -t releases < <(sed '/^#/d; /^$/d' "$repository/tests/releases")
 package=bindproxy
-if [ "${1:-}" = --operator ]; then
-  package=bindproxy-operator releases=("${releases[-1]}")
+case ${1:-} in
+--operator) package=bindproxy-operator ;;
+--plugin) package=kubectl-bindproxy ;;
+esac
+if [ "$package" != bindproxy ]; then
+  releases=("${releases[-1]}")
   shift
 fi
 [ $# -eq 0 ] || releases=("$@")

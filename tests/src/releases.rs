@@ -64,6 +64,11 @@ impl Release {
         self.built(&["--operator"])
     }
 
+    /// Returns the path of the release's kubectl plugin, which is built in the same way.
+    pub fn plugin(self) -> PathBuf {
+        self.built(&["--plugin"])
+    }
+
     fn built(self, options: &[&str]) -> PathBuf {
         let path = output(Command::new(repository().join("tests/build-release.sh")).args(options).arg(self.commit));
         PathBuf::from(String::from_utf8_lossy(&path).trim_end())

@@ -249,6 +249,10 @@ pub(crate) struct Policy(String);
 
 impl Policy {
     pub(crate) fn of(namespace: &Namespace, version: &str) -> Self {
+        Self::with_failure_policy(namespace, version, "Fail")
+    }
+
+    pub(crate) fn with_failure_policy(namespace: &Namespace, version: &str, failure_policy: &str) -> Self {
         let name = namespace.name();
         let label = format!("inject.bindproxy.io/{name}");
         let chart = repository().join("charts/bindproxy-operator").display().to_string();
@@ -263,7 +267,8 @@ impl Policy {
         all.extend(["--show-only", "templates/sidecar-injection.yaml", "--set", "sidecarInjection.enabled=true"]);
         all.extend(["--show-only", "templates/sidecar-label.yaml"]);
         let watched = format!("watchNamespaces={{{name}}}");
-        all.extend(["--set", &override_, "--set", &by, "--set", &watched]);
+        let on_failure = format!("sidecarInjection.failurePolicy={failure_policy}");
+        all.extend(["--set", &override_, "--set", &by, "--set", &watched, "--set", &on_failure]);
         all.extend(values.iter().map(String::as_str));
         let (done, manifests) = cluster().helm(&all);
         assert!(done && manifests.contains(&format!("apiVersion: {version}\n")), "{manifests}");
@@ -286,6 +291,8 @@ impl Drop for Policy {
     fn drop(&mut self) {
         let kinds = "mutatingadmissionpolicybinding,mutatingadmissionpolicy,validatingadmissionpolicybinding,\
                      validatingadmissionpolicy";
-        let _gone = kubectl(&["delete", kinds, &self.0, &format!("{}-by-label", self.0), "--ignore-not-found"]);
+        let by_label = format!("{}-by-label", self.0);
+        let host_network = format!("{}-host-network", self.0);
+        let _gone = kubectl(&["delete", kinds, &self.0, &by_label, &host_network, "--ignore-not-found"]);
     }
 }

@@ -225,7 +225,7 @@ fn a_mistyped_value_fails_with_its_name() {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Helm {
+pub(super) enum Helm {
     Four,
     Three,
 }
@@ -238,14 +238,14 @@ impl Helm {
         }
     }
 
-    fn must(self, arguments: &[&str]) -> String {
+    pub(super) fn must(self, arguments: &[&str]) -> String {
         let (done, told) = self.run(arguments);
         assert!(done, "{self:?}: helm {arguments:?}: {told}");
         told
     }
 
     /// `install` or `upgrade` of the release to a chart, with the values of this suite.
-    fn release(self, action: &str, chart: &Path, more: &[&str]) {
+    pub(super) fn release(self, action: &str, chart: &Path, more: &[&str]) {
         let values = cluster().values();
         let mut all = vec![action, RELEASE, path(chart), "--namespace", SYSTEM, "--wait", "--timeout", "180s"];
         all.extend(values.iter().map(String::as_str));
@@ -283,7 +283,7 @@ impl Standing {
 }
 
 /// Alone, and with the installation of this suite afterwards, however it ends.
-fn changing_the_release(test: &str, body: impl FnOnce(&Namespace)) {
+pub(super) fn changing_the_release(test: &str, body: impl FnOnce(&Namespace)) {
     alone_with_namespace(test, |namespace| {
         let outcome = catch_unwind(AssertUnwindSafe(|| body(namespace)));
         if outcome.is_err() {
@@ -320,7 +320,7 @@ fn rewrite(file: &Path, change: impl FnOnce(&str) -> String) {
     fs::write(file, change(&text)).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
 }
 
-fn chart() -> PathBuf {
+pub(super) fn chart() -> PathBuf {
     repository().join("charts/bindproxy-operator")
 }
 

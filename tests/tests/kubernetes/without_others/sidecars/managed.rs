@@ -56,7 +56,7 @@ fn sidecars_from_the_label_keep_the_promises() {
     });
 }
 
-const PRIVILEGED: &str = "pod-security.kubernetes.io/enforce=privileged";
+pub(super) const PRIVILEGED: &str = "pod-security.kubernetes.io/enforce=privileged";
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
@@ -76,7 +76,7 @@ fn sidecars_from_the_patch_keep_the_promises() {
     });
 }
 
-fn policy(namespace: &Namespace, version: &str) -> Policy {
+pub(super) fn policy(namespace: &Namespace, version: &str) -> Policy {
     let policy = Policy::of(namespace, version);
     let label = json!({"bindproxy.io/sidecar": "none"});
     namespace.until("the policy to hold", PATIENCE, || admit(namespace, &label, &json!({})).err());
@@ -157,7 +157,7 @@ fn a_bad_rollout_stops(wiki: &Wiki<'_>, mistake: &str, correction: &str, cause: 
 
 /// Types the command that a condition recommends.
 fn run_remedy(wiki: &Wiki<'_>, message: &str) {
-    wiki.shell(message.split('`').nth(1).expect("a command"));
+    wiki.follow_advice(message);
     wiki.wait_until_whole(INTRODUCED_WITHIN);
     wiki.namespace.proxies("wiki").condition("Ready", "True");
 }

@@ -1,10 +1,14 @@
 //! Types the commands of docs/sidecar.md, at a real slapd, with Apache as the application, behind a DNS cache of 30 s.
 
+mod admission;
 mod certificates;
 mod managed;
 mod mistakes;
 mod monitoring;
+mod rotation;
+mod saved_patch;
 mod wiki;
+mod workloads;
 
 use std::time::Duration;
 

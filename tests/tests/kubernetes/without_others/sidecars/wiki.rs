@@ -1,6 +1,7 @@
 //! The example of the page with Apache as its application, and the folder in which its reader types.
 
 use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
@@ -24,6 +25,7 @@ pub(super) struct Wiki<'a> {
     pub(super) directory: Upstream,
     pub(super) page: Page,
     pub(super) folder: Scratch,
+    pub(super) plugin: PathBuf,
     objects: Vec<Value>,
     setup: Setup,
 }
@@ -65,7 +67,7 @@ impl<'a> Wiki<'a> {
         let resource = page.take("yaml", "mode: Sidecar");
         assert!(resource.lines().count() <= 15, "{resource}");
         folder.write("bindproxy.yaml", with_server(resource));
-        Self { namespace, directory, page, folder, objects: objects(&yaml), setup }
+        Self { namespace, directory, page, folder, plugin: programs::plugin(), objects: objects(&yaml), setup }
     }
 
     /// Starts the first three pods at once.
@@ -75,16 +77,20 @@ impl<'a> Wiki<'a> {
             Setup::Label => r#""bindproxy.io/sidecar": "wiki""#,
             Setup::Inject => "kubectl bindproxy inject wiki",
         };
-        self.objects.retain(|object| object["kind"] == "Deployment");
-        self.objects[0]["spec"]["replicas"] = 0.into();
-        let pod = &mut self.template()["spec"];
-        pod["initContainers"] = json!([]);
-        pod["volumes"].as_array_mut().unwrap().retain(|it| !it["name"].as_str().unwrap().starts_with("bindproxy"));
+        self.keep_only_the_application(0);
         self.shell("kubectl apply -f wiki.yaml");
         self.run("kubectl create configmap ldap-ca");
         self.run("kubectl apply -f bindproxy.yaml");
         self.run(adding);
         self.shell("kubectl scale deployment/wiki --replicas=3");
+    }
+
+    pub(super) fn keep_only_the_application(&mut self, replicas: u32) {
+        self.objects.retain(|object| object["kind"] == "Deployment");
+        self.objects[0]["spec"]["replicas"] = replicas.into();
+        let pod = &mut self.template()["spec"];
+        pod["initContainers"] = json!([]);
+        pod["volumes"].as_array_mut().unwrap().retain(|it| !it["name"].as_str().unwrap().starts_with("bindproxy"));
     }
 
     pub(super) fn application_name(&self) -> &'static str {
@@ -107,16 +113,21 @@ impl<'a> Wiki<'a> {
 
     /// Replaces the example's stand-in.
     pub(super) fn run_apache(&mut self) {
+        let apache = self.prepare_for_apache();
+        let pod = &mut self.template()["spec"];
+        pod["containers"] = apache["containers"].clone();
+        pod["volumes"].as_array_mut().unwrap().extend_from_slice(apache["volumes"].as_array().unwrap());
+    }
+
+    /// Creates Apache's Service and ConfigMaps, and returns the spec of its pods.
+    pub(super) fn prepare_for_apache(&self) -> Value {
         let intranet = include_str!("../going_live/intranet.yaml")
             .replace("@SERVER@", "ldap://127.0.0.1:3389")
             .replace("app: intranet", "app: wiki");
         let [config_map, service, deployment] = &objects(&intranet)[..] else { panic!("three objects") };
         self.namespace.apply(&format!("{config_map}\n{service}"));
         self.namespace.config_map("intranet-ca", &[("ca.crt", &self.directory.ca())]);
-        let apache = &deployment["spec"]["template"]["spec"];
-        let pod = &mut self.template()["spec"];
-        pod["containers"] = apache["containers"].clone();
-        pod["volumes"].as_array_mut().unwrap().extend_from_slice(apache["volumes"].as_array().unwrap());
+        deployment["spec"]["template"]["spec"].clone()
     }
 
     /// Returns the URL of Apache's Service.
@@ -127,6 +138,11 @@ impl<'a> Wiki<'a> {
     /// Types the block of the page that contains `part`.
     pub(super) fn run(&self, part: &str) -> String {
         self.shell(&self.page.take("sh", part))
+    }
+
+    /// Types the first command that the message of a condition recommends.
+    pub(super) fn follow_advice(&self, message: &str) {
+        self.shell(message.split('`').nth(1).unwrap_or_else(|| panic!("no command in {message}")));
     }
 
     pub(super) fn shell(&self, commands: &str) -> String {
@@ -141,7 +157,7 @@ impl<'a> Wiki<'a> {
         bash.args(["-e", "-o", "pipefail", "-c", &format!("{tools}\n{commands}")])
             .current_dir(self.folder.path())
             .env("KUBECTL", program("KUBECTL", "kubectl"))
-            .env("PLUGIN", programs::plugin())
+            .env("PLUGIN", &self.plugin)
             .env("HELM", program("HELM", "helm"))
             .env("KUBECONFIG", kubeconfig().expect("a cluster"))
             .env("NAMESPACE", self.namespace.name());
