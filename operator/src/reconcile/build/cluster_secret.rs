@@ -1,30 +1,22 @@
 //! The Secret that only the pods of one BindProxy share: the hashing key, and the certificate for connections between
 //! pods. It is created once; the operator has no permission to read Secrets.
 //!
-//! # One certificate for all pods
-//!
-//! A pod belongs to the cluster because it can read this Secret. One certificate per pod would need the authority's key
-//! in the same Secret, and whoever reads that could sign more certificates. So all pods share one certificate, and the
-//! authority's key is discarded after signing: nobody can create another member, not even the operator. Connections use
-//! TLS 1.3 with ephemeral keys, so a leaked key does not decrypt recorded traffic.
+//! All pods share one certificate, and the key of its authority is discarded: not even the operator can create another
+//! member.
 //!
 //! `docs/operations-kubernetes.md` explains how to rotate the keys and what to do when the Secret has leaked.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::mem::take;
-use std::time::Duration;
 
 use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use bindproxy_certificates::{CertificateError, ClusterCertificates};
 use bindproxy_config::peer_uri;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType, date_time_ymd,
-};
 use zeroize::Zeroizing;
 
 use crate::identity::Identity;
@@ -39,11 +31,6 @@ pub const CERTIFICATE: &str = "tls.crt";
 pub const CERTIFICATE_KEY: &str = "tls.key";
 pub const KEYS: [&str; 5] = [CA_CERTIFICATE, CERTIFICATE, CERTIFICATE_KEY, HASH_KEY, PREVIOUS_HASH_KEY];
 
-/// Ten years of 365.25 days. Only a person can renew the certificate, so it must outlive the cluster.
-const VALIDITY: Duration = Duration::from_secs(3652 * 86_400 + 43_200);
-/// Tolerates nodes whose clock is behind the operator's.
-const BACKDATED: Duration = Duration::from_secs(3600);
-
 /// The contents of the Secret. The keys are wiped when it is dropped.
 pub struct ClusterMaterial {
     hash_key: Zeroizing<String>,
@@ -56,34 +43,20 @@ pub struct ClusterMaterial {
 pub enum ClusterMaterialError {
     #[error("no random numbers are available")]
     Random,
-    #[error("cannot create a certificate: the clock shows {0} seconds since 1970")]
-    Clock(i64),
-    #[error("cannot create the certificate for connections between pods")]
-    Certificate(#[from] rcgen::Error),
+    #[error(transparent)]
+    Certificate(#[from] CertificateError),
 }
 
 impl ClusterMaterial {
     /// Generates new keys and a certificate for the cluster `cluster_name`, valid for ten years from `now_unix`.
     pub fn generate(cluster_name: &str, now_unix: i64) -> Result<Self, ClusterMaterialError> {
-        let validity = Validity::from(now_unix)?;
-        let ca_key = key()?;
-        let mut ca = validity.params(&format!("bindproxy cluster authority {now_unix}"));
-        ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        ca.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let ca_certificate = ca.self_signed(&*ca_key)?.pem();
-        let certificate_key = key()?;
-        let mut leaf = validity.params("bindproxy cluster member");
-        leaf.is_ca = IsCa::ExplicitNoCa;
-        leaf.subject_alt_names = vec![SanType::URI(peer_uri(cluster_name).try_into()?)];
-        leaf.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        leaf.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        leaf.use_authority_key_identifier_extension = true;
-        let certificate = leaf.signed_by(&*certificate_key, &Issuer::from_params(&ca, &*ca_key))?.pem();
+        let ClusterCertificates { authority, member } =
+            ClusterCertificates::generate(&peer_uri(cluster_name), now_unix)?;
         Ok(Self {
             hash_key: hash_key()?,
-            ca_certificate,
-            certificate,
-            certificate_key: Zeroizing::new(certificate_key.serialize_pem()),
+            ca_certificate: authority,
+            certificate: member.certificate,
+            certificate_key: member.key,
         })
     }
 }
@@ -114,40 +87,6 @@ pub fn cluster_secret(identity: &Identity, material: ClusterMaterial) -> Secret 
     }
 }
 
-/// In seconds since 1970.
-struct Validity {
-    begins: Duration,
-    ends: Duration,
-}
-
-impl Validity {
-    /// The last time that a certificate can contain: the end of the year 9999 (RFC 5280 section 4.1.2.5).
-    const LATEST_EXPIRY: Duration = Duration::from_secs(253_402_300_799);
-
-    fn from(now_unix: i64) -> Result<Self, ClusterMaterialError> {
-        let now =
-            u64::try_from(now_unix).map(Duration::from_secs).map_err(|_| ClusterMaterialError::Clock(now_unix))?;
-        let ends = now.saturating_add(VALIDITY);
-        if ends > Self::LATEST_EXPIRY {
-            return Err(ClusterMaterialError::Clock(now_unix));
-        }
-        Ok(Self { begins: now.saturating_sub(BACKDATED), ends })
-    }
-
-    fn params(&self, common_name: &str) -> CertificateParams {
-        let mut params = CertificateParams::default();
-        params.not_before = date_time_ymd(1970, 1, 1) + self.begins;
-        params.not_after = date_time_ymd(1970, 1, 1) + self.ends;
-        params.distinguished_name = DistinguishedName::new();
-        params.distinguished_name.push(DnType::CommonName, common_name);
-        params
-    }
-}
-
-fn key() -> Result<Zeroizing<KeyPair>, rcgen::Error> {
-    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map(Zeroizing::new)
-}
-
 fn hash_key() -> Result<Zeroizing<String>, ClusterMaterialError> {
     let mut bytes = Zeroizing::new([0_u8; 32]);
     SystemRandom::new().fill(&mut *bytes).map_err(|_| ClusterMaterialError::Random)?;
@@ -168,7 +107,7 @@ mod tests {
     use rustls::RootCertStore;
     use rustls::pki_types::UnixTime;
 
-    use super::{ClusterMaterial, ClusterMaterialError, cluster_secret};
+    use super::{CertificateError, ClusterMaterial, ClusterMaterialError, cluster_secret};
     use crate::identity::Identity;
     use crate::reconcile::build::fixture::{json_of, minimal};
 
@@ -313,9 +252,8 @@ mod tests {
     #[test]
     fn a_clock_that_is_far_off_is_an_error() {
         for now in [-1, i64::MAX, 253_402_300_799] {
-            assert!(
-                matches!(ClusterMaterial::generate("mail/corp", now), Err(ClusterMaterialError::Clock(at)) if at == now)
-            );
+            let error = ClusterMaterial::generate("mail/corp", now).unwrap_err();
+            assert!(matches!(error, ClusterMaterialError::Certificate(CertificateError::Clock(at)) if at == now));
         }
     }
 }
