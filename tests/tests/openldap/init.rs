@@ -59,7 +59,10 @@ fn it_writes_private_files_and_a_ttl_that_outlasts_the_window() {
     }
     let written = yaml(&init, "bindproxy.yaml");
     assert_eq!(written["directory"], json!({"bindDN": reader, "passwordFile": "directory.password"}));
-    assert_eq!(written["cache"], json!({"ttlSeconds": 1500, "keyFile": "hash.key", "stateFile": "bindproxy.state"}));
+    assert_eq!(
+        written["cache"],
+        json!({"mode": "Enforce", "ttlSeconds": 1500, "keyFile": "hash.key", "stateFile": "bindproxy.state"})
+    );
 
     let uncommented =
         init.read("bindproxy.yaml").replace("# softLockout", "softLockout").replace("# statusPage", "statusPage");
@@ -84,6 +87,26 @@ fn with_a_certificate_it_serves_ldaps_and_shadow_mode_forwards_every_bind() {
     let front = init.endpoint().secured(Security::Ldaps, &slapd.authority().ca_file);
     assert_eq!([(); 2].map(|()| login(&front, &Slapd::dn("alice"), "old")), [INVALID_CREDENTIALS; 2]);
     assert_eq!(slapd.failures(&Slapd::dn("alice")), 2);
+}
+
+#[test]
+fn a_client_that_trusts_the_named_file_accepts_the_self_signed_certificate() {
+    let (slapd, _) = start(&Settings::default());
+    let init = Init::default();
+    for name in ["", "a b", "proxy:636", "ldaps://proxy", "a,b"] {
+        let error = init.fail(BAD_INPUT, &[server(&slapd.ldaps()), vec![format!("--self-signed={name}")]].concat());
+        assert!(error.contains("--self-signed"), "{error}");
+    }
+    let names = ["localhost", "127.0.0.1", "[::1]", "*.Example.org."].map(|name| format!("--self-signed={name}"));
+    let report = init.succeed(&[server(&slapd.ldaps()), names.to_vec()].concat());
+    assert!(report.contains("Applications must trust server.crt"), "{report}");
+    let mode = |name: &str| fs::metadata(init.folder.join(name)).unwrap().permissions().mode() & 0o777;
+    assert_eq!(["server.crt", "server.key"].map(mode), [0o644, 0o600]);
+    let loaded = bindproxy::config::load(&init.folder.join("bindproxy.yaml")).unwrap();
+    assert_eq!(loaded.material.server_names, ["localhost", "127.0.0.1", "::1", "*.example.org"]);
+    let _proxy = init.start(&report);
+    let front = init.endpoint().secured(Security::Ldaps, &init.folder.join("server.crt"));
+    assert_eq!(login(&front, &Slapd::dn("alice"), "right"), SUCCESS);
 }
 
 #[test]
@@ -250,7 +273,7 @@ fn text_from_the_directory_stays_text() {
     let report = init.succeed(&server(&slapd.ldaps()));
     assert!(report.contains("`id`") && !report.contains('\u{2028}'), "{report}");
     assert!(init.read("bindproxy.yaml").contains("`id`") && !init.read("bindproxy.yaml").contains('\u{2028}'));
-    assert!(yaml(&init, "bindproxy.yaml")["cache"]["mode"].is_null());
+    assert_eq!(yaml(&init, "bindproxy.yaml")["cache"]["mode"], "Enforce");
 }
 
 #[test]
@@ -308,6 +331,8 @@ fn for_sidecars_it_writes_the_mode_and_names_the_label() {
     let report = init.succeed(&[server(&slapd.ldaps()), options(&["--kubernetes=wiki", "--sidecar"])].concat());
     let spec = &yaml(&init, "wiki.yaml")["spec"];
     assert_eq!((&spec["mode"], spec.get("replicas")), (&json!("Sidecar"), None));
+    assert_eq!(spec["cache"]["mode"], "Enforce");
+    assert!(report.contains("sidecarInjection.enabled=true"), "{report}");
     assert!(report.contains("bindproxy.io/sidecar: wiki") && !report.contains("in cleartext"), "{report}");
 }
 

@@ -39,7 +39,10 @@ pub struct InitArgs {
     /// Private key of --certificate-file.
     #[arg(long, value_name = "FILE", requires = "certificate_file")]
     pub key_file: Option<PathBuf>,
-    /// Address for clients [default: 127.0.0.1:3389, or 0.0.0.0:3636 with --certificate-file].
+    /// For a trial, create a self-signed certificate for this host name or IP address, and enable LDAPS. Can be repeated.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["certificate_file", "key_file", "kubernetes", "sidecar"])]
+    pub self_signed: Vec<String>,
+    /// Address for clients [default: 127.0.0.1:3389, or 0.0.0.0:3636 with a certificate].
     #[arg(long, value_name = "ADDRESS", conflicts_with = "kubernetes")]
     pub listen: Option<SocketAddr>,
     /// Address for the metrics and the admin API.

@@ -4,7 +4,7 @@ use crate::cli::Outcome;
 
 /// Each text names the problem and its fix.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum InitError {
+pub(in crate::cli) enum InitError {
     /// An option, or a local file that it names, cannot be used.
     #[error("{0}")]
     Input(String),

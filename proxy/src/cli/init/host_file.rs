@@ -28,7 +28,9 @@ pub(super) fn files(setup: &Setup, listening: &Listening, layout: Layout) -> Vec
     files.push(NewFile::new(TOKEN_FILE, token.as_bytes(), Secrecy::Secret));
     files.extend(password_file(setup));
     if let Some(tls) = &setup.inputs.server_tls {
-        let certificate = NewFile::new(CERTIFICATE_FILE, &tls.certificate.contents, Secrecy::Secret);
+        // A file from the user may contain the key too.
+        let secrecy = if tls.is_generated { Secrecy::Public } else { Secrecy::Secret };
+        let certificate = NewFile::new(CERTIFICATE_FILE, &tls.certificate.contents, secrecy);
         files.push(certificate.copied_from(Some(&tls.certificate)));
         files.push(NewFile::new(KEY_FILE, &tls.key.contents, Secrecy::Secret).copied_from(Some(&tls.key)));
     }
@@ -137,7 +139,13 @@ pub(super) fn next_steps(setup: &Setup, listening: &Listening, output: &Output) 
     if let Some(tls) = &setup.inputs.server_tls {
         let host = tls.host_names.iter().find(|name| !name.contains(['*', ':']));
         url = format!("ldaps://{}:{}", host.map_or("HOST".to_owned(), |it| safe(it)), listening.clients.port());
-        if !is_same_file(&tls.certificate.path, &output.path(CERTIFICATE_FILE)) {
+        if tls.is_generated {
+            let certificate = output.path(CERTIFICATE_FILE);
+            lines.push(format!(
+                "Applications must trust {}, which is self-signed and valid for one year.",
+                certificate.display()
+            ));
+        } else if !is_same_file(&tls.certificate.path, &output.path(CERTIFICATE_FILE)) {
             lines
                 .push(format!("When you renew the certificate, replace the copies {CERTIFICATE_FILE} and {KEY_FILE}."));
         }

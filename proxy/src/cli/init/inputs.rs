@@ -11,6 +11,7 @@ use zeroize::Zeroizing;
 
 use super::arguments::InitArgs;
 use super::error::InitError;
+use super::self_signed;
 use super::servers::{self, Place, ServerUrl};
 use crate::codec::dn::Dn;
 use crate::config::secret::{DirectoryPassword, PasswordDoubt};
@@ -57,6 +58,8 @@ pub(super) struct ServerTls {
     /// The certificate chain and the key in PEM format, whatever the format of the files.
     pub(super) certificate_pem: String,
     pub(super) key_pem: Zeroizing<String>,
+    /// True if `init` has created the certificate and the key, whose paths are then empty.
+    pub(super) is_generated: bool,
 }
 
 pub(super) enum Platform {
@@ -91,7 +94,11 @@ impl Inputs {
             pins: arguments.pin_sha256.iter().map(|text| pin(text)).collect::<Result<_, _>>()?,
             account: arguments.bind_dn.as_deref().map(|name| Account::read(name, arguments)).transpose()?,
             base_dns: arguments.base_dn.clone(),
-            server_tls: server_tls.map(|(certificate, key)| ServerTls::read(certificate, key)).transpose()?,
+            server_tls: match server_tls {
+                Some((certificate, key)) => Some(ServerTls::read(certificate, key)?),
+                None if arguments.self_signed.is_empty() => None,
+                None => Some(ServerTls::generate(&arguments.self_signed)?),
+            },
             mode: if arguments.shadow { CacheMode::Shadow } else { CacheMode::Enforce },
             platform: Platform::of(arguments)?,
             is_sidecar: arguments.sidecar,
@@ -181,7 +188,28 @@ impl ServerTls {
             }
             _ => unusable(KEY, key_path, &error),
         })?;
-        Ok(Self { certificate, key, host_names: identity.host_names(), certificate_pem: identity.chain_pem(), key_pem })
+        Ok(Self {
+            certificate,
+            key,
+            host_names: identity.host_names(),
+            certificate_pem: identity.chain_pem(),
+            key_pem,
+            is_generated: false,
+        })
+    }
+
+    fn generate(names: &[String]) -> Result<Self, InitError> {
+        let host_names = self_signed::host_names(names)?;
+        let generated = self_signed::generate(&host_names)?;
+        let file = |pem: &str| InputFile { path: PathBuf::new(), contents: Zeroizing::new(pem.into()) };
+        Ok(Self {
+            certificate: file(&generated.certificate),
+            key: file(&generated.key),
+            host_names,
+            certificate_pem: generated.certificate.to_string(),
+            key_pem: Zeroizing::new(generated.key.to_string()),
+            is_generated: true,
+        })
     }
 }
 
@@ -197,12 +225,12 @@ impl Platform {
             }
             return Ok(Self::Kubernetes(name.clone()));
         }
-        let has_tls = arguments.certificate_file.is_some();
+        let has_tls = arguments.certificate_file.is_some() || !arguments.self_signed.is_empty();
         let clients = match arguments.listen {
             Some(address) if !has_tls && !address.ip().is_loopback() => {
                 return Err(InitError::Input(format!(
                     "--listen {address} would accept passwords from the network in cleartext; add --certificate-file \
-                     and --key-file, or use a loopback address"
+                     and --key-file (for a trial, --self-signed), or use a loopback address"
                 )));
             }
             Some(address) => address,

@@ -125,8 +125,9 @@ pub(super) fn next_steps(setup: &Setup, name: &str, output: &Output) -> Vec<Stri
     commands.push(format!("kubectl wait --for=condition=Ready bindproxy/{name} --timeout=3m"));
     lines.extend(commands.iter().map(|command| format!("  {command}")));
     if setup.inputs.is_sidecar {
+        lines.push("If the operator was installed with sidecarInjection.enabled=true, add the label".to_owned());
         lines.push(format!(
-            "Add the label bindproxy.io/sidecar: {name} to your application's pod template, or apply the patch that"
+            "bindproxy.io/sidecar: {name} to your application's pod template. Otherwise, apply the patch that"
         ));
         lines
             .push(format!("`kubectl bindproxy inject {name}` prints. Point the application at ldap://127.0.0.1:3389."));

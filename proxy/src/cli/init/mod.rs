@@ -5,14 +5,15 @@
 
 mod arguments;
 mod base_dns;
-mod error;
+pub(super) mod error;
 mod host_file;
 mod inputs;
 mod inspect;
 mod manifest;
-mod output;
-mod quote;
+pub(super) mod output;
+pub(super) mod quote;
 mod report;
+mod self_signed;
 mod servers;
 mod setup;
 mod trust;

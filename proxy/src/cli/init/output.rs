@@ -15,20 +15,20 @@ use super::setup::{self, CA_FILE, CERTIFICATE_FILE, KEY_FILE, PASSWORD_FILE};
 use super::trust::{Server, Verification};
 use crate::cli::ownership::is_same_file;
 
-pub(super) const CONFIGURATION_FILE: &str = "bindproxy.yaml";
+pub(in crate::cli) const CONFIGURATION_FILE: &str = "bindproxy.yaml";
 pub(super) const HASH_KEY_FILE: &str = "hash.key";
 pub(super) const TOKEN_FILE: &str = "admin.token";
 pub(super) const STATE_FILE: &str = "bindproxy.state";
 const SERVICE_FOLDER: &str = "/etc/bindproxy";
 const SERVICE_GROUP: &str = "bindproxy";
 
-pub(super) struct Output {
+pub(in crate::cli) struct Output {
     folder: PathBuf,
-    pub(super) layout: Layout,
+    pub(in crate::cli) layout: Layout,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Layout {
+pub(in crate::cli) enum Layout {
     /// The user who runs `init` also runs the proxy, and the state file is next to the configuration.
     Private,
     /// The systemd service reads the files through this group, and cannot write to their folder.
@@ -36,21 +36,21 @@ pub(super) enum Layout {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Secrecy {
+pub(in crate::cli) enum Secrecy {
     Public,
     Secret,
 }
 
-pub(super) struct NewFile {
-    pub(super) name: String,
-    pub(super) contents: Zeroizing<Vec<u8>>,
-    secrecy: Secrecy,
+pub(in crate::cli) struct NewFile {
+    pub(in crate::cli) name: String,
+    pub(in crate::cli) contents: Zeroizing<Vec<u8>>,
+    pub(in crate::cli) secrecy: Secrecy,
     /// The file that the user has given. If it is already in its place, it is used as it is.
     original: Option<PathBuf>,
 }
 
 impl NewFile {
-    pub(super) fn new(name: &str, contents: &[u8], secrecy: Secrecy) -> Self {
+    pub(in crate::cli) fn new(name: &str, contents: &[u8], secrecy: Secrecy) -> Self {
         Self { name: name.to_owned(), contents: Zeroizing::new(contents.to_vec()), secrecy, original: None }
     }
 
@@ -69,6 +69,14 @@ pub(super) fn manifest_file(name: &str) -> String {
 
 impl Output {
     pub(super) fn at(folder: &Path, platform: &Platform) -> Result<Self, InitError> {
+        Self::new(folder, matches!(platform, Platform::Host(_)))
+    }
+
+    pub(in crate::cli) fn on_host(folder: &Path) -> Result<Self, InitError> {
+        Self::new(folder, true)
+    }
+
+    fn new(folder: &Path, is_for_host: bool) -> Result<Self, InitError> {
         let invalid = |problem: &str| InitError::Input(format!("--output {}: {problem}", folder.display()));
         if folder.to_str().is_none_or(|text| text.contains(needs_escaping)) {
             return Err(invalid("the path contains a character that cannot be printed; choose another directory"));
@@ -79,8 +87,8 @@ impl Output {
         let absolute = folder.canonicalize().or_else(|_| std::path::absolute(folder)).unwrap_or_default();
         let is_service_folder =
             absolute == Path::new(SERVICE_FOLDER) || is_same_file(folder, Path::new(SERVICE_FOLDER));
-        let layout = match platform {
-            Platform::Host(_) if is_service_folder => Layout::Service {
+        let layout = match is_for_host && is_service_folder {
+            true => Layout::Service {
                 group: group_id(&fs::read_to_string("/etc/group").unwrap_or_default(), SERVICE_GROUP).ok_or_else(
                     || {
                         invalid(
@@ -90,14 +98,14 @@ impl Output {
                     },
                 )?,
             },
-            Platform::Host(_) | Platform::Kubernetes(_) => Layout::Private,
+            false => Layout::Private,
         };
         let output = Self { folder: folder.to_owned(), layout };
         output.reject_inaccessible(folder, 0o1, "0750")?;
         Ok(output)
     }
 
-    pub(super) fn path(&self, name: &str) -> PathBuf {
+    pub(in crate::cli) fn path(&self, name: &str) -> PathBuf {
         if self.folder == Path::new(".") { name.into() } else { self.folder.join(name) }
     }
 
@@ -159,7 +167,7 @@ impl Output {
     }
 
     /// Writes `files`, and calls `verify` with their folder. Removes them again if anything fails.
-    pub(super) fn write(
+    pub(in crate::cli) fn write(
         &self,
         files: &[NewFile],
         verify: impl FnOnce(&Path) -> Result<(), InitError>,
@@ -178,16 +186,21 @@ impl Output {
         let failed = |path: &Path, error: io::Error| {
             InitError::Failed(format!("{} cannot be written: {error}; check --output", path.display()))
         };
-        let missing: Vec<&Path> =
-            self.folder.ancestors().take_while(|path| !path.as_os_str().is_empty() && !path.exists()).collect();
-        for folder in missing.into_iter().rev() {
-            DirBuilder::new().mode(0o700).create(folder).map_err(|error| failed(folder, error))?;
-            created.push(folder.to_owned());
-            File::open(folder).and_then(|opened| self.grant(&opened, 0o700)).map_err(|error| failed(folder, error))?;
-        }
         for file in files {
             if !self.is_in_place(&file.name, file.original.as_deref())? {
                 let path = self.path(&file.name);
+                let missing: Vec<&Path> = path
+                    .ancestors()
+                    .skip(1)
+                    .take_while(|path| !path.as_os_str().is_empty() && !path.exists())
+                    .collect();
+                for folder in missing.into_iter().rev() {
+                    DirBuilder::new().mode(0o700).create(folder).map_err(|error| failed(folder, error))?;
+                    created.push(folder.to_owned());
+                    File::open(folder)
+                        .and_then(|opened| self.grant(&opened, 0o700))
+                        .map_err(|error| failed(folder, error))?;
+                }
                 self.create_file(&path, file, created).map_err(|error| failed(&path, error))?;
             }
         }

@@ -38,7 +38,7 @@ pub(super) fn shell(text: &str) -> String {
     if is_plain(text) { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
-pub(super) fn shell_path(path: &Path) -> String {
+pub(in crate::cli) fn shell_path(path: &Path) -> String {
     shell(&path.to_string_lossy())
 }
 

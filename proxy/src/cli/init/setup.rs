@@ -78,6 +78,9 @@ impl Setup {
         if self.inputs.mode == CacheMode::Shadow {
             lines.push("# Shadow mode forwards every bind. To protect accounts, change it to Enforce.".to_owned());
             lines.push("mode: Shadow".to_owned());
+        } else {
+            lines.push("# To forward every bind, as in an emergency, change this to Shadow.".to_owned());
+            lines.push("mode: Enforce".to_owned());
         }
         let ttl = self.ttl_seconds();
         lines.push("# Keep this longer than the time after which the directory resets the failure count.".to_owned());
