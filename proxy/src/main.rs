@@ -45,6 +45,7 @@ fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
     let mut out = io::stdout();
     match &cli.command {
         Command::Init(arguments) => cli::init::run(arguments, &mut out, &mut io::stderr()),
+        Command::Cluster(command) => cli::cluster::run(command, &mut out, &mut io::stderr()),
         Command::Run(arguments) => run(cli, arguments),
         Command::Check(arguments) => {
             let overrides = (&arguments.member).into();

@@ -21,7 +21,7 @@ use crate::{ports, scrape, wait};
 const DIRECT_VARIABLE: &str = "BINDPROXY_TESTS_DIRECT";
 
 /// Makes a debug build wait for each read of an account as long as for a request, and not just half a second.
-pub(crate) const PATIENT_READS_VARIABLE: &str = "BINDPROXY_TESTS_PATIENT_READS";
+pub const PATIENT_READS_VARIABLE: &str = "BINDPROXY_TESTS_PATIENT_READS";
 
 /// Fields of `upstreamPolicy` with long timeouts, for a test that counts attempts and must not fail on a busy machine.
 pub const PATIENT: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";

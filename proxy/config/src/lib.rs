@@ -63,7 +63,9 @@ pub use hash::{CONFIG_SCHEMA, ConfigHash};
 pub use host_port::{HostPort, HostPortError};
 pub use layers::{Layers, names};
 pub use listener::{ClientCertificate, Listener, ListenerTls, ProxyProtocol, ProxyProtocolMode, ServerTls, WhenDown};
-pub use named_files::{contents as named_files, read_bounded, read_limited};
+pub use named_files::{
+    Purpose as FilePurpose, contents as named_files, each as visit_files, read_bounded, read_limited,
+};
 pub use overrides::Overrides;
 pub use problem::{Problem, Problems, Report};
 pub use reference_page::reference_text;

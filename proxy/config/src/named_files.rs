@@ -13,7 +13,7 @@ const MAX_FILE_BYTES: u64 = 4 << 20;
 
 /// The use of a named file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub enum Purpose {
     /// The contents are read, and watched for changes.
     Contents,
     Socket,
@@ -22,7 +22,7 @@ pub(crate) enum Purpose {
 }
 
 /// Calls `visit` with the field, the purpose and the path of every file that `config` names.
-pub(crate) fn each(config: &mut Config, mut visit: impl FnMut(&str, Purpose, &mut PathBuf)) {
+pub fn each(config: &mut Config, mut visit: impl FnMut(&str, Purpose, &mut PathBuf)) {
     for (index, listener) in config.listeners.iter_mut().enumerate() {
         if let Some(socket) = &mut listener.socket {
             visit(&field(&element("listeners", index), "socket"), Purpose::Socket, socket);

@@ -47,12 +47,22 @@ pub fn man(out: &mut impl Write) -> io::Result<()> {
     writeln!(out, "Before or after the command:")?;
     options(&command, |argument| argument.is_global_set(), out)?;
     writeln!(out, ".SH COMMANDS")?;
-    for command in command.get_subcommands().filter(|command| command.get_name() != "help") {
-        writeln!(out, ".SS \"bindproxy {}\"", command.get_name())?;
+    commands(&command, "bindproxy", out)?;
+    out.write_all(CLOSING_SECTIONS.as_bytes())
+}
+
+/// Writes a section for each command of `parent`, and for the commands of those that do nothing on their own.
+fn commands(parent: &Command, prefix: &str, out: &mut impl Write) -> io::Result<()> {
+    for command in parent.get_subcommands().filter(|command| command.get_name() != "help") {
+        let name = format!("{prefix} {}", command.get_name());
+        writeln!(out, ".SS \"{name}\"")?;
         writeln!(out, "{}", escaped(&command.get_about().map(ToString::to_string).unwrap_or_default()))?;
         options(command, |argument| !argument.is_global_set() && argument.get_id() != "help", out)?;
+        if command.is_subcommand_required_set() {
+            commands(command, &name, out)?;
+        }
     }
-    out.write_all(CLOSING_SECTIONS.as_bytes())
+    Ok(())
 }
 
 /// Writes an entry for each argument of `command` that `shown` selects.

@@ -13,6 +13,7 @@ use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
 use crate::config::{self, LogLevel, Overrides, overrides};
 
 pub mod ask;
+pub mod cluster;
 mod config_files;
 pub mod connectivity;
 pub mod init;
@@ -46,6 +47,9 @@ pub struct Cli {
 pub enum Command {
     /// Inspect a directory, and write a configuration that protects its accounts.
     Init(init::InitArgs),
+    /// Add a host to this proxy's cluster.
+    #[command(subcommand)]
+    Cluster(cluster::ClusterCommand),
     /// Run the proxy until SIGTERM or SIGINT; SIGHUP reloads the configuration.
     Run(RunArgs),
     /// Validate a configuration, and print its hash or a list of problems.

@@ -91,6 +91,11 @@ pub fn load_text(text: &str, base: &Path) -> Result<Loaded, Problems> {
     load_in(read::text(text, base)?, &Overrides::default(), &Surroundings::present())
 }
 
+/// Does the same as [`load_with`], with what the caller has read from each file or intends to write to it.
+pub fn load_contents(files: Vec<read::Contents>) -> Result<Loaded, Problems> {
+    load_in(read::contents(files)?, &Overrides::default(), &Surroundings::present())
+}
+
 impl Surroundings {
     fn present() -> Self {
         Self { now_unix: now_unix(), system_roots: LazyCell::new(crate::tls::system_roots) }

@@ -29,6 +29,7 @@ mod hashing_key;
 mod held_back_reports;
 mod help_desk;
 mod init;
+mod invitations;
 mod key_exchange;
 mod late_changes;
 mod late_reads;
