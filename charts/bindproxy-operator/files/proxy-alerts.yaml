@@ -3,10 +3,16 @@
 # $selector is replaced by label matchers such as namespace="mail",bindproxy="corp", or removed. $runbookBaseURL is replaced by the address of docs/runbooks.
 # Prometheus must add the labels namespace, pod and bindproxy. Metrics of kube-state-metrics are optional and have no $selector.
 # For each alert, tests/tests/alerts/cases needs a case in which it fires and one in which it does not.
+#
+# The alerts for hosts (deploy/examples/prometheus/alerts.yaml) are derived from this file by tests/tests/alerts/for_hosts.rs. That file explains the
+# comments that start with "hosts", which adapt an alert. Only a comment that starts with "kubernetes-only" omits one.
 groups:
 - name: bindproxy-availability
   rules:
   - alert: BindProxyDown
+    # hosts.for: 1m
+    # hosts.per: series
+    # hosts.first: run `systemctl status bindproxy` and `journalctl -u bindproxy` on that host.
     # By pod and not by address, so that the alert continues if the pod gets another address.
     expr: max by (namespace, bindproxy, pod) (up{bindproxy!="",$selector}) == 0
     for: 5m
@@ -20,6 +26,7 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyDown.md
 
   - alert: BindProxyNoReadyPods
+    # kubernetes-only: On hosts, BindproxyDown reports each proxy.
     # Either no existing pod answers, or the StatefulSet should have pods but none is ready. After scaling to 0 neither is true.
     expr: |-
       sum by (namespace, bindproxy) (up{bindproxy!="",$selector}) == 0
@@ -36,10 +43,11 @@ groups:
       summary: Users cannot log in through {{ $labels.namespace }}/{{ $labels.bindproxy }}
       description: >-
         No pod of {{ $labels.bindproxy }} is ready, so all logins through it fail. First: run `kubectl -n {{ $labels.namespace }} describe bp
-        {{ $labels.bindproxy }}`, and then `kubectl -n {{ $labels.namespace }} get pods -l app.kubernetes.io/instance={{ $labels.bindproxy }}`.
+        {{ $labels.bindproxy }}`, and check the Available condition.
       runbook_url: $runbookBaseURL/BindProxyNoReadyPods.md
 
   - alert: BindProxyReplicasMismatch
+    # kubernetes-only: Hosts have no desired number of replicas.
     expr: |-
       max by (namespace, bindproxy) (
         label_replace(
@@ -59,6 +67,7 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyReplicasMismatch.md
 
   - alert: BindProxyRestarting
+    # hosts.first: run `journalctl -u bindproxy` to find out why the proxy exited.
     # A restarted container keeps the pod's address, but a replaced pod does not. So rollouts do not count.
     expr: max by (namespace, bindproxy, pod) (changes(process_start_time_seconds{bindproxy!="",$selector}[30m])) > 2
     for: 1m
@@ -68,10 +77,13 @@ groups:
       summary: '{{ $labels.namespace }}/{{ $labels.pod }} keeps restarting'
       description: >-
         The proxy in {{ $labels.pod }} has restarted {{ $value }} times in 30 minutes. Its clients lose their connections each time. First: run `kubectl -n
-        {{ $labels.namespace }} logs --previous {{ $labels.pod }}`.
+        {{ $labels.namespace }} logs --previous {{ $labels.pod }} -c bindproxy`.
       runbook_url: $runbookBaseURL/BindProxyRestarting.md
 
   - alert: BindProxyPanic
+    # hosts.for: 0s
+    # hosts.per: series
+    # hosts.first: save the log (`journalctl -u bindproxy | grep -A20 panicked`) and file a bug report.
     expr: sum by (namespace, bindproxy, pod) (increase(bindproxy_panics_total{$selector}[1h])) > 0
     for: 1m
     labels:
@@ -80,12 +92,14 @@ groups:
       summary: A bug closed a client connection in {{ $labels.namespace }}/{{ $labels.pod }}
       description: >-
         The proxy in {{ $labels.pod }} encountered a bug that closed one client's connection. Other clients are not affected. First: save the log (`kubectl -n
-        {{ $labels.namespace }} logs {{ $labels.pod }} | grep panic`) and file a bug report.
+        {{ $labels.namespace }} logs {{ $labels.pod }} -c bindproxy | grep panic`) and file a bug report.
       runbook_url: $runbookBaseURL/BindProxyPanic.md
 
 - name: bindproxy-upstreams
   rules:
   - alert: BindProxyAllUpstreamsDown
+    # hosts.name: BindproxyNoUpstream
+    # hosts.first: run `bindproxy check --connect`, which explains what to change.
     expr: max by (namespace, bindproxy) (bindproxy_upstream_up{$selector}) == 0
     for: 1m
     labels:
@@ -98,6 +112,7 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyAllUpstreamsDown.md
 
   - alert: BindProxyPodWithoutUpstream
+    # kubernetes-only: On hosts, BindproxyNoUpstream reports each proxy.
     # A pod without a directory server stays ready, so only its own clients fail.
     expr: |-
       max by (namespace, bindproxy, pod) (bindproxy_upstream_up{$selector}) == 0
@@ -113,6 +128,8 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyPodWithoutUpstream.md
 
   - alert: BindProxyUpstreamDown
+    # hosts.per: series
+    # hosts.first: run `bindproxy status`, which shows the last error of each server.
     expr: avg by (namespace, bindproxy, upstream) (bindproxy_upstream_up{$selector}) < 1
     for: 10m
     labels:
@@ -137,11 +154,13 @@ groups:
     annotations:
       summary: Some servers of upstream {{ $labels.upstream }} in {{ $labels.namespace }}/{{ $labels.bindproxy }} are down
       description: >-
-        A pod cannot reach {{ $value }} of the servers that DNS lists for {{ $labels.upstream }}, and is using the remaining ones. First: search for "upstream
-        is down" in the output of `kubectl -n {{ $labels.namespace }} logs -l app.kubernetes.io/instance={{ $labels.bindproxy }} --tail=-1`.
+        A pod cannot reach {{ $value }} of the servers that DNS lists for {{ $labels.upstream }}, and is using the remaining ones. First: search the pods' logs
+        for "upstream is down".
       runbook_url: $runbookBaseURL/BindProxyEndpointsDown.md
 
   - alert: BindProxyUpstreamSick
+    # hosts.per: series
+    # hosts.first: run `bindproxy check --connect`, which explains what to change.
     expr: max by (namespace, bindproxy, upstream, reason) (bindproxy_upstream_sick{$selector}) == 1
     for: 10m
     labels:
@@ -154,6 +173,8 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyUpstreamSick.md
 
   - alert: BindProxyUpstreamDistrusted
+    # hosts.for: 0s
+    # hosts.per: series
     # Each pod judges by its own clients, so one pod is enough.
     expr: max by (namespace, bindproxy, upstream) (bindproxy_upstream_distrusted{$selector}) == 1
     for: 5m
@@ -167,6 +188,9 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyUpstreamDistrusted.md
 
   - alert: BindProxyUpstreamCertificateExpiring
+    # hosts.name: BindproxyUpstreamCertificateEnds
+    # hosts.for: 0s
+    # hosts.per: series
     expr: |-
       min by (namespace, bindproxy, upstream) (bindproxy_upstream_certificate_not_after_timestamp_seconds{$selector} - time()) < 7 * 86400
       and min by (namespace, bindproxy, upstream) (bindproxy_upstream_certificate_not_after_timestamp_seconds{$selector} - time()) >= 86400
@@ -181,6 +205,9 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyUpstreamCertificateExpiring.md
 
   - alert: BindProxyUpstreamCertificateExpiring
+    # hosts.name: BindproxyUpstreamCertificateEnds
+    # hosts.for: 0s
+    # hosts.per: series
     expr: min by (namespace, bindproxy, upstream) (bindproxy_upstream_certificate_not_after_timestamp_seconds{$selector} - time()) < 86400
     for: 15m
     labels:
@@ -244,6 +271,10 @@ groups:
       runbook_url: $runbookBaseURL/BindProxySharingRefusesClients.md
 
   - alert: BindProxyUpstreamQueueTimeouts
+    # hosts.name: BindproxyPoolExhausted
+    # hosts.for: 0s
+    # hosts.per: series
+    # hosts.first: increase upstreamPolicy.maxConnections, if the directory server can accept more connections.
     expr: sum by (namespace, bindproxy) (increase(bindproxy_upstream_queue_timeouts_total{$selector}[10m])) > 0
     for: 5m
     labels:
@@ -266,7 +297,8 @@ groups:
       summary: Clients of {{ $labels.namespace }}/{{ $labels.bindproxy }} keep sending incorrect passwords
       description: >-
         For 15 minutes, the proxies have been rejecting {{ $value | humanize }} binds per second from their cache. These binds do not reach the directory, so
-        they cannot lock an account. First: list the devices with `kubectl -n {{ $labels.namespace }} exec {{ $labels.bindproxy }}-0 -- /bindproxy offenders`.
+        they cannot lock an account. First: list the devices with `kubectl bindproxy offenders -n {{ $labels.namespace }} --proxy
+        {{ $labels.bindproxy }}`.
       runbook_url: $runbookBaseURL/BindProxyInvalidCredentialStorm.md
 
   - alert: BindProxyInvalidBindsForwarded
@@ -288,6 +320,9 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyInvalidBindsForwarded.md
 
   - alert: BindProxyLockoutsSeen
+    # hosts.name: BindproxyLockouts
+    # hosts.for: 0s
+    # hosts.per: series
     expr: sum by (namespace, bindproxy) (increase(bindproxy_upstream_lockouts_seen_total{$selector}[1h])) > 0
     for: 5m
     labels:
@@ -300,6 +335,8 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyLockoutsSeen.md
 
   - alert: BindProxyLockoutNotSafe
+    # hosts.per: series
+    # hosts.first: run `bindproxy check --connect`, which explains what to change.
     # The gauge is 0 in shadow mode, and where no lockout policy is known.
     expr: max by (namespace, bindproxy) (bindproxy_lockout_at_risk{$selector}) == 1
     for: 15m
@@ -313,6 +350,9 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyLockoutNotSafe.md
 
   - alert: BindProxyAccountsUnprotected
+    # hosts.for: 0s
+    # hosts.per: series
+    # hosts.first: run `bindproxy check --connect`, which explains what to change.
     expr: sum by (namespace, bindproxy, reason) (increase(bindproxy_unprotected_attempts_total{reason!="unresolved_name",$selector}[1h])) > 0
     for: 5m
     labels:
@@ -325,6 +365,8 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyAccountsUnprotected.md
 
   - alert: BindProxySourceStopped
+    # hosts.for: 0s
+    # hosts.per: series
     # One refused bind is enough: it may be the owner's, and the directory shows no lock.
     expr: sum by (namespace, bindproxy) (increase(bindproxy_binds_total{decision="source_stopped",$selector}[1h])) > 0
     for: 1m
@@ -352,6 +394,8 @@ groups:
       runbook_url: $runbookBaseURL/BindProxySprayedPasswordAccepted.md
 
   - alert: BindProxyAuditEventsLost
+    # hosts.for: 0s
+    # hosts.per: series
     expr: sum by (namespace, bindproxy) (increase(bindproxy_audit_events_total{result="dropped",$selector}[10m])) > 0
     for: 5m
     labels:
@@ -378,6 +422,17 @@ groups:
 - name: bindproxy-cluster
   rules:
   - alert: BindProxyClusterPartition
+    # hosts.summary: {{ $labels.instance }} is not connected to all other cluster members
+    # hosts.first: run `bindproxy status` on each host, and check that port 7946 is open between the members.
+    # One job can also scrape standalone proxies and several clusters. So on hosts only members count, and a member that reaches all that it has
+    # discovered is healthy.
+    # hosts.expr: bindproxy_cluster_peers{state="alive"} + 1
+    # hosts.expr:   < on (job, bindproxy) group_left ()
+    # hosts.expr:     count by (job, bindproxy) (bindproxy_draining == 0 and on (job, instance) bindproxy_cluster_joined == 1)
+    # hosts.expr: and on (job, instance) bindproxy_cluster_joined == 1
+    # hosts.expr: and on (job, instance) bindproxy_draining == 0
+    # hosts.expr: unless on (job, instance)
+    # hosts.expr:   (bindproxy_cluster_peers{state="alive"} > 0) >= on (job, instance) bindproxy_cluster_discovered_peers
     # Pods that are shutting down have left the cluster but still answer, so they are excluded. So are proxies without a cluster.
     expr: |-
       min by (namespace, bindproxy) (
@@ -396,6 +451,7 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyClusterPartition.md
 
   - alert: BindProxyClusterRejected
+    # hosts.summary: {{ $labels.instance }} is rejecting connections on the cluster port
     # The reasons limit and timeout are excluded, because they can come from a slow network or member.
     expr: sum by (namespace, bindproxy, reason) (increase(bindproxy_cluster_rejected_total{reason!~"limit|timeout",$selector}[5m])) > 0
     for: 10m
@@ -425,6 +481,7 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyCacheFull.md
 
   - alert: BindProxyNameTableFull
+    # hosts.per: series
     expr: max by (namespace, bindproxy, pod) (bindproxy_cache_names_fill_ratio{$selector}) > 0.9
     for: 15m
     labels:
@@ -439,6 +496,10 @@ groups:
 - name: bindproxy-configuration
   rules:
   - alert: BindProxyConfigRejected
+    # hosts.name: BindproxyConfigRefused
+    # hosts.for: 0s
+    # hosts.per: series
+    # hosts.first: run `bindproxy reload`, which shows the reason.
     # The kubelet can update a ConfigMap and a Secret up to two minutes apart. In between, the configuration may be invalid.
     expr: min by (namespace, bindproxy, pod) (bindproxy_config_last_reload_successful{$selector}) == 0
     for: 5m
@@ -452,6 +513,7 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyConfigRejected.md
 
   - alert: BindProxyConfigDrift
+    # kubernetes-only: The files of hosts may differ on purpose, for example in a listening address.
     expr: count by (namespace, bindproxy) (count by (namespace, bindproxy, hash) (bindproxy_config_info{$selector})) > 1
     for: 15m
     labels:
@@ -464,6 +526,10 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyConfigDrift.md
 
   - alert: BindProxyCertificateExpiring
+    # hosts.name: BindproxyCertificateEnds
+    # hosts.for: 0s
+    # hosts.per: series
+    # hosts.first: replace the file of the certificate with the role {{ $labels.role }}. No restart is needed.
     expr: |-
       min by (namespace, bindproxy, role) (bindproxy_certificate_not_after_timestamp_seconds{$selector} - time()) < 7 * 86400
       and min by (namespace, bindproxy, role) (bindproxy_certificate_not_after_timestamp_seconds{$selector} - time()) >= 86400
@@ -478,6 +544,10 @@ groups:
       runbook_url: $runbookBaseURL/BindProxyCertificateExpiring.md
 
   - alert: BindProxyCertificateExpiring
+    # hosts.name: BindproxyCertificateEnds
+    # hosts.for: 0s
+    # hosts.per: series
+    # hosts.first: replace the file of the certificate with the role {{ $labels.role }}. No restart is needed.
     expr: min by (namespace, bindproxy, role) (bindproxy_certificate_not_after_timestamp_seconds{$selector} - time()) < 86400
     for: 15m
     labels:
@@ -492,6 +562,7 @@ groups:
 - name: bindproxy-connections
   rules:
   - alert: BindProxyConnectionsNearLimit
+    # hosts.first: run `bindproxy status` to see which listener has the connections.
     expr: |-
       sum by (namespace, bindproxy, pod) (bindproxy_connections_active{$selector})
         / max by (namespace, bindproxy, pod) (bindproxy_connections_limit{$selector} > 0) > 0.8
@@ -507,3 +578,13 @@ groups:
         {{ $labels.pod }} is using {{ $value | humanizePercentage }} of its client connections or file descriptors. At the limit, it refuses new connections.
         First: compare `bindproxy_connections_active` across the pods. A large difference means that clients are staying connected to the older pods.
       runbook_url: $runbookBaseURL/BindProxyConnectionsNearLimit.md
+
+# Pods have no state file, so only hosts get this alert.
+# hosts-only: - alert: BindproxyStateFileNotWritten
+# hosts-only:   expr: bindproxy_state_file_write_failing == 1
+# hosts-only:   for: 5m
+# hosts-only:   labels: {severity: warning}
+# hosts-only:   annotations:
+# hosts-only:     summary: '{{ $labels.instance }} cannot write its state file, so a restart would lose recent password history'
+# hosts-only:     description: 'First: run `bindproxy status` to see the cause.'
+# hosts-only:     runbook_url: $runbookBaseURL/BindProxyStateFileNotWritten.md

@@ -9,6 +9,7 @@ mod dashboard;
 mod exported;
 mod expression;
 mod first_screen;
+mod for_hosts;
 mod operator_metrics;
 mod promtool;
 mod rules;

@@ -28,7 +28,7 @@ pub(crate) fn folder() -> PathBuf {
     PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../charts/bindproxy-operator/files"))
 }
 
-fn text(file: &str) -> String {
+pub(crate) fn text(file: &str) -> String {
     std::fs::read_to_string(folder().join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
 }
 
@@ -55,7 +55,7 @@ pub(crate) fn parse(text: &str) -> Value {
     serde_saphyr::from_str(text).unwrap_or_else(|error| panic!("{error}\nin\n{text}"))
 }
 
-fn rules_of(file: &Value) -> Vec<Value> {
+pub(crate) fn rules_of(file: &Value) -> Vec<Value> {
     let groups = file["groups"].as_array().expect("groups");
     groups.iter().flat_map(|group| group["rules"].as_array().expect("rules").clone()).collect()
 }

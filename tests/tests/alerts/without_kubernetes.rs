@@ -1,7 +1,8 @@
 //! The example `alerts.yaml` in a real Prometheus that scrapes real proxies.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use bindproxy::codec::code::SUCCESS;
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::ports;
@@ -50,6 +51,32 @@ scrape_configs:
         let firing = format!(r#"ALERTS{{alertname="{alert}",alertstate="firing"}}"#);
         wait::until_true(alert, PATIENCE, || instances(&firing) == [instance.to_string()].into());
     }
+}
+
+#[test]
+fn no_alert_is_pending_for_healthy_standalone_proxies() {
+    let slapd = Slapd::shared();
+    let proxies = [(); 2].map(|()| Configuration::in_front_of(&slapd.endpoint()).start());
+    let user = slapd.add_user("healthy-host", "right");
+    for proxy in &proxies {
+        assert_eq!(login(&proxy.endpoint(), &user, "right"), SUCCESS);
+    }
+    let scratch = Scratch::new("prometheus");
+    scratch.write("alerts.yaml", ALERTS);
+    let configuration = format!(
+        "global: {{scrape_interval: 1s, evaluation_interval: 1s}}
+rule_files: [alerts.yaml]
+scrape_configs: [{{job_name: bindproxy, static_configs: [{{targets: ['{}', '{}']}}]}}]",
+        proxies[0].admin_address(),
+        proxies[1].admin_address()
+    );
+    let prometheus = Prometheus::configured(&configuration, scratch);
+    wait::until_true("five scrapes of each proxy", PATIENCE, || {
+        prometheus.query("count_over_time(bindproxy_build_info[5m]) >= 5").len() == 2
+    });
+    // A scrape can time out on a busy machine.
+    let alerts = prometheus.query(r#"ALERTS{alertname!="BindproxyDown"}"#);
+    assert_eq!(alerts.iter().map(|alert| &alert.labels).collect::<Vec<_>>(), Vec::<&BTreeMap<_, _>>::new());
 }
 
 #[test]
