@@ -109,7 +109,6 @@ give_clone() {
   on "$1" install -D -m 0755 /dev/stdin "$dist/bindproxy" <"$BINDPROXY_BIN"
   put "$1" "$dist/bindproxy.1" </dev/null
   tar -c -C deploy bindproxy.{service,sysusers,logrotate} | on "$1" tar -x -C "$dist"
-  tar -c deploy/examples/cluster/certificates.sh | on "$1" tar -x -C /root/bindproxy
   # Minimal systems have no man pages.
   on "$1" mkdir -p /usr/share/man/man1
 }

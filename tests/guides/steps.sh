@@ -14,7 +14,7 @@ start_site() {
 
 add_users() {
   local user
-  for user in apache alice hanna jonas phone-{1..7} join-{1,2} reboot-{1..4} stranger back-bindproxy{,2}; do add_user "$user"; done
+  for user in apache alice hanna jonas phone-{1..7} join-{1,2} reboot-{1..4} stranger both back-bindproxy{,2}; do add_user "$user"; done
   # A password that is refused within 2 s of a change is remembered for only 10 s, with or without a restart.
   sleep 3
 }
@@ -32,10 +32,8 @@ create_configuration() {
   open_page "${guide_page:?}"
   install_proxy bindproxy
   start_firewall bindproxy
-  run bindproxy 'openssl req'
   run bindproxy 'bindproxy init' "$SERVICE_PASSWORD"
   expect_output 'Lockout policy:'
-  on bindproxy rm /root/server.key
   run bindproxy 'statusPage:'
 }
 
@@ -75,7 +73,7 @@ run_in_shadow_mode() {
 
   former_apache=$(on www cat "$APACHE_FILE")
   former_dovecot=$(on www cat "$DOVECOT_FILE")
-  run bindproxy 'scp -p server.crt'
+  run bindproxy 'scp -p'
   take 'AuthLDAPURL'
   apply_diff www "$APACHE_FILE"
   reload_applications
@@ -103,12 +101,16 @@ add_second_proxy() {
   open_port bindproxy 7946
   open_port bindproxy2 7946
   install_proxy bindproxy2
-  run bindproxy 'certificates.sh'
-  run bindproxy 'tar -c'
-  expect 'the check on the second host has no warning' '' "$(grep WARN <<<"${printed:?}")"
+  run bindproxy 'cluster invite'
+  expect 'the invitation and the check on the second host have no warning' '' "$(grep -i -E 'warn|^FAIL' <<<"${printed:?}")"
+  expect 'join prints the remaining steps in order' 'firewall,systemctl enable,systemctl restart,bindproxy status' \
+    "$(grep -oE 'firewall|systemctl \w+|bindproxy status' <<<"$printed" | paste -sd ,)"
+  expect 'the second host gets no state file' '' "$(on bindproxy2 find /etc/bindproxy /var/lib -xdev -name 'failures*')"
+  run bindproxy 'systemctl enable'
   expect_service_user_check bindproxy2
   expect 'the second host has the files of the first, with their owners and modes' "$(files_of bindproxy)" "$(files_of bindproxy2)"
-  expect "the key of the cluster's authority is not among them" '' "$(files_of bindproxy2 | grep authority)"
+  expect "the first host keeps no key of the cluster's authority" $'/etc/bindproxy/cluster.key\n/etc/bindproxy/server.key' \
+    "$(on bindproxy grep -rl 'PRIVATE KEY' /etc/bindproxy | sort)"
   run bindproxy 'systemctl restart'
   wait_until_ready bindproxy
   expect_announced_warning bindproxy2
@@ -119,6 +121,8 @@ add_second_proxy() {
   expect_remembered bindproxy2 join-2
   expect_remembered bindproxy join-1
   expect_unknown bindproxy2 stranger
+  expect 'an old password that is sent to both members costs one failure' '49 49 1' \
+    "$(bind_at bindproxy:3636 both old) $(bind_at bindproxy2:3636 both old) $(failures both)"
 
   take 'AuthLDAPURL'
   apply_diff www "$APACHE_FILE"
@@ -200,7 +204,7 @@ go_back() {
   run_again bindproxy2 'systemctl disable'
   expect 'no proxy runs' '' "$(pgrep --exact bindproxy)"
   for member in bindproxy bindproxy2; do
-    expect "$member keeps no key and no hash" '' "$(on "$member" find /etc /var/lib /root -xdev -name hash.key -o -name 'failures*' -o -name member.key -o -name server.key -o -name directory.password)"
+    expect "$member keeps no key and no hash" '' "$(on "$member" find /etc /var/lib /root -xdev -name hash.key -o -name 'failures*' -o -name cluster.key -o -name server.key -o -name directory.password)"
   done
   expect_cost apache 3 'without a proxy'
   expect_cost dovecot 3 'without a proxy'

@@ -198,6 +198,34 @@ the_service_runs_what_init_writes() {
   mv /var/lib/bindproxy.saved /var/lib/bindproxy
 }
 
+# The first member runs from root's folder, and the service becomes the second.
+the_service_runs_what_join_writes() {
+  local first
+  systemctl stop bindproxy
+  mv /etc/bindproxy /etc/bindproxy.saved
+  mv /var/lib/bindproxy /var/lib/bindproxy.saved
+  bindproxy init ldap://127.0.0.1:10389 --insecure-allow-cleartext --self-signed 127.0.0.1 --listen 127.0.0.1:636 \
+    --bind-dn "$ALICE" --password-file <(echo right) --output first >/dev/null
+  sed -i 's,stateFile: .*,stateFile: /var/lib/bindproxy/failures,' first/bindproxy.yaml
+  bindproxy cluster invite 127.0.0.1:7947 --advertise 127.0.0.1 --config first/bindproxy.yaml |
+    bindproxy cluster join >/tmp/join.txt
+  [ "$(stat -c '%a %G' /etc/bindproxy/{hash.key,cluster.key,server.key,admin.token,directory.password} | uniq)" = '640 bindproxy' ]
+  grep -qF 'systemctl enable --now bindproxy' /tmp/join.txt
+  sed -i 's/:636/:3636/; s/:9390/:9391/; /stateFile/d' first/bindproxy.yaml
+  bindproxy run --config first/bindproxy.yaml 2>/tmp/first.log &
+  first=$!
+  systemctl start bindproxy
+  LDAPTLS_CACERT=/etc/bindproxy/server.crt ldapwhoami -x -H ldaps://127.0.0.1 -D "$ALICE" -w right >/dev/null
+  timeout 30 sh -c 'until bindproxy status | grep -q " alive "; do sleep 0.1; done'
+  systemctl stop bindproxy
+  kill "$first"
+  wait "$first"
+  [ -s /var/lib/bindproxy/failures ]
+  rm -r /etc/bindproxy /var/lib/bindproxy first
+  mv /etc/bindproxy.saved /etc/bindproxy
+  mv /var/lib/bindproxy.saved /var/lib/bindproxy
+}
+
 it_starts_a_worker_for_each_of_384_cores() {
   systemctl set-environment BINDPROXY_WORKERS=384
   systemctl restart bindproxy
@@ -239,6 +267,7 @@ tests=(
   a_copy_of_the_unit_reloads_its_own_proxy
   a_restart_fails_if_only_other_members_reach_the_directory
   the_service_runs_what_init_writes
+  the_service_runs_what_join_writes
   it_starts_a_worker_for_each_of_384_cores
   the_unit_runs_the_previous_program
   a_purge_deletes_the_state_file_and_leaves_the_key
