@@ -144,17 +144,17 @@ tests:
     eval_time: 20m
     exp_samples: []
 
-- name: a certificate expires in two days, and the alert keeps the labels of its target
+- name: a certificate has little more than a day left, and the alert keeps the labels of its target
   interval: 1m
   input_series:
-  - {series: 'bindproxy_certificate_not_after_timestamp_seconds{job="bindproxy",instance="a",role="server",team="mail"}', values: '172800+0x1500'}
+  - {series: 'bindproxy_certificate_not_after_timestamp_seconds{job="bindproxy",instance="a",role="server",team="mail"}', values: '86700+0x30'}
   promql_expr_test:
   - expr: ALERTS{alertstate="firing"}
     eval_time: 0m
     exp_samples:
     - {labels: 'ALERTS{alertstate="firing",job="bindproxy",alertname="BindproxyCertificateEnds",severity="warning",instance="a",role="server",team="mail"}', value: 1}
   - expr: ALERTS{alertstate="firing"}
-    eval_time: 1441m
+    eval_time: 10m
     exp_samples:
     - {labels: 'ALERTS{alertstate="firing",job="bindproxy",alertname="BindproxyCertificateEnds",severity="critical",instance="a",role="server",team="mail"}', value: 1}
 

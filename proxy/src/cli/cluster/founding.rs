@@ -45,7 +45,7 @@ pub(super) async fn found(site: &mut Site, own: &HostPort, invited: &HostPort) -
     let files = new_files(&additions).map_err(|error| error.and(UNCHANGED))?;
     let paths: Vec<PathBuf> = files.iter().map(|file| site.folder.join(&file.name)).collect();
     reject_existing(site, &paths, &additions)?;
-    create(site, &files).map_err(|error| error.and(UNCHANGED))?;
+    let owner = create(site, &files).map_err(|error| error.and(UNCHANGED))?;
     let expected = expected(site, &additions).inspect_err(|_| remove(&paths))?;
     site.edit(expected, |text| additions.added_to(text)).map_err(|error| {
         ClusterError::Failed(format!(
@@ -56,7 +56,12 @@ pub(super) async fn found(site: &mut Site, own: &HostPort, invited: &HostPort) -
         ))
     })?;
     let names: Vec<&str> = files.iter().map(|file| file.name.as_str()).collect();
-    Ok(format!("Added a cluster section to {}, and created {}.", site.main.path.display(), names.join(", ")))
+    let mut told =
+        format!("Added a cluster section to {}, and created {}.", site.main.path.display(), names.join(", "));
+    if !owner.group_reads_secrets {
+        told.push_str(&format!(" If the proxy does not run as user ID {}, let it read the new keys.", owner.user));
+    }
+    Ok(told)
 }
 
 async fn listening_address(own: &HostPort, invited: &HostPort) -> Result<SocketAddr, ClusterError> {
@@ -168,7 +173,8 @@ fn reject_existing(site: &Site, paths: &[PathBuf], additions: &Additions) -> Res
     )))
 }
 
-fn create(site: &Site, files: &[NewFile]) -> Result<(), ClusterError> {
+/// Returns the owner of the new files.
+fn create(site: &Site, files: &[NewFile]) -> Result<Owner, ClusterError> {
     let failed = |path: &Path, error: io::Error| {
         ClusterError::Failed(format!("{} cannot be written: {error}; run this command as root", path.display()))
     };
@@ -182,7 +188,7 @@ fn create(site: &Site, files: &[NewFile]) -> Result<(), ClusterError> {
         }
         created.push(path);
     }
-    Ok(())
+    Ok(owner)
 }
 
 /// Returns an owner through which the proxy can read the new files: the service's group, or the owner of a file that
