@@ -205,11 +205,11 @@ the_service_runs_what_join_writes() {
   mv /etc/bindproxy /etc/bindproxy.saved
   mv /var/lib/bindproxy /var/lib/bindproxy.saved
   bindproxy init ldap://127.0.0.1:10389 --insecure-allow-cleartext --self-signed 127.0.0.1 --listen 127.0.0.1:636 \
-    --bind-dn "$ALICE" --password-file <(echo right) --output first >/dev/null
+    --output first >/dev/null
   sed -i 's,stateFile: .*,stateFile: /var/lib/bindproxy/failures,' first/bindproxy.yaml
   bindproxy cluster invite 127.0.0.1:7947 --advertise 127.0.0.1 --config first/bindproxy.yaml |
-    bindproxy cluster join >/tmp/join.txt
-  [ "$(stat -c '%a %G' /etc/bindproxy/{hash.key,cluster.key,server.key,admin.token,directory.password} | uniq)" = '640 bindproxy' ]
+    bindproxy cluster join | tee /tmp/join.txt
+  [ "$(stat -c '%a %G' /etc/bindproxy/{hash.key,cluster.key,server.key,admin.token} | uniq)" = '640 bindproxy' ]
   grep -qF 'systemctl enable --now bindproxy' /tmp/join.txt
   sed -i 's/:636/:3636/; s/:9390/:9391/; /stateFile/d' first/bindproxy.yaml
   bindproxy run --config first/bindproxy.yaml 2>/tmp/first.log &
