@@ -72,7 +72,8 @@ fn folder_and_source(projection: &VolumeProjection) -> Option<(String, Source)> 
     Some((folder.to_owned(), Source { kind, name: name.clone(), items: items.collect() }))
 }
 
+/// `namePrefix` and `nameSuffix` add text on either side of `base`.
 fn is_generated_from(name: &str, base: &str) -> bool {
-    let suffix = name.strip_prefix(base).and_then(|rest| rest.strip_prefix('-'));
-    suffix.is_some_and(|it| it.len() == GENERATED_LENGTH && it.chars().all(|one| GENERATED_ALPHABET.contains(one)))
+    let Some((stem, hash)) = name.rsplit_once('-') else { return false };
+    stem.contains(base) && hash.len() == GENERATED_LENGTH && hash.chars().all(|one| GENERATED_ALPHABET.contains(one))
 }

@@ -40,7 +40,8 @@ pub(super) fn sort(
     let on_host_network = to_update(&with, how_to_leave_host_network);
 
     let wanted = Files::of_sidecar(&published);
-    let has_other_files = |pod: &Pod| Files::of_pod(pod, &wanted) != wanted;
+    // The revision covers the sources, so those of a current pod differ only if a deployment tool has renamed them.
+    let has_other_files = |pod: &Pod| is_outdated(pod) && Files::of_pod(pod, &wanted) != wanted;
     let mut with_other_files = to_update(&with, |pod| has_other_files(pod).then(|| update(pod)));
     for pod in with.iter().filter(|pod| is_stopping(pod, now) && has_other_files(pod)) {
         with_other_files.push(PodToUpdate { name: pod.name_any(), remedy: "wait for the shutdown".to_owned() });

@@ -54,6 +54,7 @@ fn another_kind_name_key_or_number_of_sources_counts_but_not_their_order_or_a_ge
     for (files, expected) in [
         (vec![same_reader.clone(), same_ca.clone()], 0),
         (vec![same_ca.clone(), reader("reader-5g7hk2m9bt")], 0),
+        (vec![same_ca.clone(), reader("prod-reader-eu-5g7hk2m9bt")], 0),
         (vec![same_ca.clone(), reader("reader-production")], 1),
         (vec![ca("configMap", "old", "ca.crt"), same_reader.clone()], 1),
         (vec![ca("configMap", "ca", "old.crt"), same_reader.clone()], 1),
@@ -64,6 +65,12 @@ fn another_kind_name_key_or_number_of_sources_counts_but_not_their_order_or_a_ge
     ] {
         assert_eq!(sorted(&sidecar("c.d", &files), None).with_other_files.len(), expected, "{files:?}");
     }
+}
+
+#[test]
+fn a_current_pod_may_mount_renamed_sources() {
+    let renamed = [ca("configMap", "ca", "ca.crt"), reader("prod-reader")];
+    assert!(sorted(&sidecar("a.b", &renamed), None).with_other_files.is_empty());
 }
 
 #[test]
