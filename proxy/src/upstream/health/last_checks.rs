@@ -77,12 +77,26 @@ impl Check {
         hides_entries: bool,
     ) -> Vec<Symptom> {
         let latest: Vec<&View> = others.iter().filter_map(|other| other.latest.as_ref()).collect();
-        let answered: Vec<&View> = others.iter().map(|other| &other.answered).collect();
-        let mut symptoms = self.answered.symptoms(if has_lacked_entries { &answered } else { &latest }, hides_entries);
+        let mut symptoms = if has_lacked_entries {
+            self.symptoms_beside_all_answers(others, hides_entries)
+        } else {
+            self.answered.symptoms(&latest, hides_entries)
+        };
         symptoms.retain(|symptom| symptom.diagnosis.sickness.lacks_entries());
         let faults = self.seen.symptoms(&latest, hides_entries).into_iter();
         symptoms
             .extend(faults.filter(|symptom| self.is_reader_outdated || !symptom.diagnosis.sickness.lacks_entries()));
         symptoms
+    }
+
+    /// Until the service account has tried this server, what it sees at the `others` counts too. Otherwise, an empty
+    /// replica that is down would become healthy when they stop showing their entries to anonymous clients.
+    fn symptoms_beside_all_answers(&self, others: &[&ComparedViews], hides_entries: bool) -> Vec<Symptom> {
+        let mut views: Vec<View> = others.iter().map(|other| other.answered.clone()).collect();
+        if matches!(self.answered.reader, ReaderView::Unknown | ReaderView::Unanswered) {
+            let seen_by_reader = others.iter().filter_map(|other| other.answered.as_reader());
+            views.extend(seen_by_reader.map(|bases| View { anonymous: bases.clone(), ..View::default() }));
+        }
+        self.answered.symptoms(&Vec::from_iter(&views), hides_entries)
     }
 }

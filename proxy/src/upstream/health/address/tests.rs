@@ -94,6 +94,15 @@ fn an_empty_replica_stays_empty_when_one_check_cannot_log_the_reader_account_in(
 }
 
 #[test]
+fn an_empty_replica_stays_empty_when_the_other_server_ends_anonymous_access() {
+    let closed = View { reader: ReaderView::LoggedIn(view(&[Entry]).anonymous), ..view(&[Missing]) };
+    let mut replica = checked(&[Missing, Missing]);
+    replica.diagnose(&[&shown(&closed)], &HealthCheck::default(), ProcessTick(15_000));
+    assert_eq!(replica.sickness(), Some(Sickness::Empty));
+    assert!(is_healthy_beside(&mut replica, &closed, &closed, 20_000));
+}
+
+#[test]
 fn logins_of_two_names_show_that_the_base_entry_is_only_hidden() {
     for (names, is_healthy) in [(["cn=admin", "cn=admin"], false), (["cn=admin", "uid=ann"], true)] {
         let mut health = checked(&[Entry, Missing]);
