@@ -75,9 +75,11 @@ fn of_server(options: &Options<'_>, directory: Option<&Directory>, observed: Obs
         (None, _) if options.reads_accounts => Safety::PolicyUnreadable,
         (None, _) => Safety::NotAsked,
     };
+    let covers_hidden = directory.is_some_and(|it| it.policies.configured_covers_hidden);
     match predicted {
-        // The policy of these accounts is probably invisible too.
-        Safety::Safe { .. } | Safety::NoLockout | Safety::PolicyUnreadable if invisible_accounts => {
+        // The policy of invisible accounts is probably invisible too, so only the configuration can say that none locks.
+        Safety::NoLockout if invisible_accounts && !covers_hidden => unprotected(UnprotectedReason::InvisibleAccounts),
+        Safety::Safe { .. } | Safety::PolicyUnreadable if invisible_accounts => {
             unprotected(UnprotectedReason::InvisibleAccounts)
         }
         Safety::Safe { .. } if unrecognized_rejection => unprotected(UnprotectedReason::UnrecognizedRejection),
@@ -149,6 +151,16 @@ mod tests {
             assert_eq!(with(after(5), observed), Safety::Unprotected { gap });
             assert_eq!(with(after(1), observed).reason(), "ThresholdTooLow");
             assert_eq!(with(Some(Lockout::Never), observed).is_at_risk(), matters_without_lockout);
+        }
+    }
+
+    #[test]
+    fn invisible_accounts_are_no_risk_if_the_configuration_says_that_no_hidden_policy_locks() {
+        let observed = Observed { invisible_accounts: true, ..Observed::default() };
+        for (lockout, is_at_risk) in [(Some(Lockout::Never), false), (after(5), true)] {
+            let mut directory = Directory::new(Kind::OpenLdap, lockout);
+            directory.policies.configured_covers_hidden = true;
+            assert_eq!(assessed(&directory, observed).is_at_risk(), is_at_risk);
         }
     }
 
