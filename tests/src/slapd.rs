@@ -456,7 +456,8 @@ chain-idassert-bind bindmethod=simple binddn={ADMIN} credentials={ADMIN_PASSWORD
     } else {
         settings.access.iter().map(|rule| format!("access {rule}\n")).collect()
     };
-    let (global, after_database) = (settings.global, &settings.after_database);
+    let global = settings.global;
+    let after_database = &settings.after_database;
     let replica = if settings.is_replica { format!("updatedn {ADMIN}") } else { String::new() };
     let slow_module = if settings.has_slow_entry { "moduleload retcode" } else { "" };
     let slow_entry = if settings.has_slow_entry {

@@ -21,7 +21,8 @@ pub(super) fn start(shared: &Arc<Shared>, settings: &Arc<ArcSwap<Settings>>, rel
     tokio::spawn(checker::run(move || current.load().targets.clone(), shared.dialer.clone()));
     let current = settings.clone();
     let targets = move || current.load().targets.clone();
-    let (gate, counting) = (shared.gate.clone(), shared.gate.clone());
+    let gate = shared.gate.clone();
+    let counting = shared.gate.clone();
     let tell = move |lockout| counting.set_lockout(lockout);
     let observing = shared.clone();
     let circumstances = move || observing.circumstances();

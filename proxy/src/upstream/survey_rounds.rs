@@ -75,7 +75,8 @@ pub async fn run(
 }
 
 async fn survey_all<'a>(dialer: &Dialer, targets: &'a Targets) -> Vec<Surveyed<'a>> {
-    let (permits, limit) = (Permits::new(u32::MAX), targets.policy.request_timeout_seconds.duration());
+    let permits = Permits::new(u32::MAX);
+    let limit = targets.policy.request_timeout_seconds.duration();
     let mut round = Vec::new();
     for target in targets.representatives() {
         let result = match (&targets.reader, permits.try_take()) {

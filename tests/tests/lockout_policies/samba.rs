@@ -54,7 +54,8 @@ pub(crate) fn add_fine_grained_policy(samba: &'static Samba, threshold: &str, ac
 #[test]
 fn a_fine_grained_policy_is_kept_or_said_to_be_hidden() {
     let (samba, _turn) = with_threshold("0");
-    let (reader, dn) = (samba.add_user("pso-reader", PASSWORD), samba.add_user("under-pso", "right"));
+    let reader = samba.add_user("pso-reader", PASSWORD);
+    let dn = samba.add_user("under-pso", "right");
     let _policy = add_fine_grained_policy(samba, "5", std::slice::from_ref(&dn));
 
     let ordinary = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);

@@ -54,7 +54,8 @@ fn a_password_that_is_set_during_a_rotation_gets_through_the_soft_lockout_althou
 
 #[test]
 fn members_without_a_common_key_are_not_safe_but_a_rotation_is() {
-    let (slapd, files) = (Slapd::start(&Settings::default()), Scratch::new("different-keys"));
+    let slapd = Slapd::start(&Settings::default());
+    let files = Scratch::new("different-keys");
     slapd.add_user("alice", "right");
     let cluster = Cluster::new(files.path(), "corp", 2);
     let other_key = files.write("other.key", new_hash_key());

@@ -419,7 +419,8 @@ fn the_printed_access_rule_works_for_a_dn_with_an_escaped_comma() {
 fn for_kubernetes_it_converts_der_and_pfx_files_to_pem() {
     let slapd = Slapd::shared();
     let identity = slapd.authority().server("init-converted", &[]);
-    let (certificate, key) = (identity.certificate_file.display(), identity.key_file.display());
+    let certificate = identity.certificate_file.display();
+    let key = identity.key_file.display();
     for (script, files) in [
         (
             format!(

@@ -63,7 +63,8 @@ mod tests {
             dn: String::new(),
             attributes: attributes.iter().map(|(name, value)| ((*name).into(), vec![(*value).into()])).collect(),
         };
-        let (dated, local) = (("passwordExpirationTime", DATE), ("pwdPolicySubentry", "cn=local"));
+        let dated = ("passwordExpirationTime", DATE);
+        let local = ("pwdPolicySubentry", "cn=local");
         let never = ("msDS-UserPasswordExpiryTimeComputed", "9223372036854775807");
         for (kind, attributes, switch, is_of_password) in [
             (Kind::DirectoryServer389, vec![dated], "off", Some(true)),
@@ -75,7 +76,8 @@ mod tests {
             (Kind::FreeIpa, vec![("krbPasswordExpiration", "20200101000000Z")], "", None),
             (Kind::OpenLdap, vec![("pwdEndTime", DATE)], "", Some(false)),
         ] {
-            let (policy, now) = (entry(&[("passwordExp", switch)]), DirectoryTime::from_unix_seconds(1_800_000_000));
+            let policy = entry(&[("passwordExp", switch)]);
+            let now = DirectoryTime::from_unix_seconds(1_800_000_000);
             let found = of(&entry(&attributes), Some(&policy), &Directory::new(kind, None), now);
             assert_eq!(found.map(|it| it.is_of_password), is_of_password, "{attributes:?}");
         }

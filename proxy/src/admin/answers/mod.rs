@@ -234,7 +234,8 @@ impl AdminApi for Api {
         let settings = self.settings.load();
         let stats = self.shared.gate.cache().stats();
         let config = self.shared.status.config();
-        let (targets, circumstances) = (&settings.targets, self.shared.circumstances());
+        let targets = &settings.targets;
+        let circumstances = self.shared.circumstances();
         let mut warnings = upstreams::warnings(&settings, self.shared.clock);
         warnings.extend(self.shared.gate.cluster().and_then(|cluster| roster::key_warning(&cluster.peers())));
         let healths = targets.upstreams().iter().map(|upstream| upstreams::health(targets, upstream, circumstances));

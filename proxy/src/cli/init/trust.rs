@@ -89,7 +89,9 @@ async fn machines(dialer: &Dialer, url: &ServerUrl) -> Result<(Vec<Machine>, Vec
         let result = read_root(dialer, url, endpoint.clone(), Some(Trust::Nothing(presented.clone()))).await;
         (socket, presented.certificate().map(|it| Machine { endpoint, certificate: it.clone() }), result)
     });
-    let (mut machines, mut unreached, mut first_error) = (Vec::new(), Vec::new(), None);
+    let mut machines = Vec::new();
+    let mut unreached = Vec::new();
+    let mut first_error = None;
     for (socket, machine, result) in join_all(asked).await {
         let error = result?.err();
         match machine {
@@ -129,7 +131,8 @@ async fn verify_machines(
         Some(ca) => (Verification::CaFile, Ok(Trust::Authorities(ca.roots.clone()))),
         None => (Verification::SystemStore, tls::system_roots().map(Trust::Authorities)),
     };
-    let (mut rejections, mut hides_root) = (Vec::new(), false);
+    let mut rejections = Vec::new();
+    let mut hides_root = false;
     for machine in machines {
         let (cause, fix) = match &trust {
             Err(error) => (error.to_string(), Fix::Advice(ADD_CA)),

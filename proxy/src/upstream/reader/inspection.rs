@@ -74,7 +74,8 @@ impl Inquiry<'_> {
     }
 
     async fn read_own_expiry(&mut self) -> Result<(), ReadError> {
-        let (name, kind) = (self.reader.name(), self.directory.kind);
+        let name = self.reader.name();
+        let kind = self.directory.kind;
         let dn = match name {
             _ if name.is_empty() || !self.has_time_to_spare() => return Ok(()),
             _ if Dn::parse(name).is_some() => name.to_owned(),

@@ -34,7 +34,8 @@ impl Reader {
 impl Inquiry<'_> {
     /// Clients have chosen the names, so no error fails the survey. The connection may be unusable afterward.
     pub(super) async fn search_invisible_names(&mut self) {
-        let (reader, server) = (self.reader, self.connection.target.name.clone());
+        let reader = self.reader;
+        let server = self.connection.target.name.clone();
         let names =
             reader.invisible.lock().get_mut(&server).map(|it| it.begin_survey(&self.directory, reader.clock.now()));
         for name in names.unwrap_or_default() {

@@ -83,7 +83,8 @@ impl AnswerWatch {
     /// Notes that `name`, which was just rejected, is a real account. `may_count` is false for a response that names
     /// another reason than the password.
     pub fn note_real_account(&self, name: &[u8], may_count: impl Fn(&Verdict) -> bool) {
-        let (name, mut sightings) = (NameHash::of(name), self.sightings.lock());
+        let name = NameHash::of(name);
+        let mut sightings = self.sightings.lock();
         let is_it = |it: &&Sighting| matches!(it.fault, AnswerFault::UnknownRefusal { .. }) && it.name == name;
         if let Some(found) = sightings.iter().flatten().find(is_it).filter(|it| may_count(&it.verdict)).cloned() {
             sightings[OF_ACCOUNT] = Some(found);

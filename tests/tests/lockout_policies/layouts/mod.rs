@@ -77,7 +77,8 @@ impl Running {
 
 impl Layout<'_> {
     fn play(&self) -> Running {
-        let (name, init) = (self.name, Init::default());
+        let name = self.name;
+        let init = Init::default();
         for dn in &self.users {
             (self.set_password)(dn, "right");
         }
@@ -126,7 +127,8 @@ impl Layout<'_> {
 
     /// Lasts longer than the confirmation of a gap, and than the first TTL of the cache alone.
     fn confirm_guarantees(&self, front: &Endpoint) {
-        let (directory, [phone, locked, reset]) = (self.directory, &self.users);
+        let directory = self.directory;
+        let [phone, locked, reset] = &self.users;
         let logs_in =
             |dn: &str, password| wait::until_true(self.name, PATIENCE, || login(front, dn, password) == SUCCESS);
         thread::scope(|scope| {

@@ -91,7 +91,8 @@ fn one_database_with_a_root_dn() {
     let running = site.play("ordinary", |it| it.arguments = vec![site.slapd.unix().url()]);
     assert!(running.init.ask(&["status"]).contains(&format!("have no visible entry: {ADMIN};")));
 
-    let (front, user) = (running.init.endpoint(), Slapd::dn("bob"));
+    let front = running.init.endpoint();
+    let user = Slapd::dn("bob");
     let searches = || site.slapd.logged(&format!("SRCH base=\"{user}\""));
     let before = searches();
     assert!((0..20).all(|_| login(&front, &user, "right") == SUCCESS));
