@@ -20,7 +20,10 @@ pub(super) fn text(manifest: &Manifest, config: &Config, output: &Output, report
     };
     let mut steps = Vec::new();
     if !report.is_good() {
-        steps.push(format!("On {host}, fix each FAIL above, and check again:\n     bindproxy check --connect{option}"));
+        steps.push(format!(
+            "On {host}, fix each FAIL above. This repeats the checks, except those of listening addresses:\n     \
+             bindproxy check --connect{option}"
+        ));
     } else if report.findings.iter().any(|finding| finding.result == CheckResult::Warning) {
         steps.push("Review each WARN above.".to_owned());
     }
