@@ -9,8 +9,6 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::process::{self, Process};
 use bindproxy_tests::proxy::Configuration;
@@ -20,6 +18,7 @@ use bindproxy_tests::spray::{Login, Site};
 use bindproxy_tests::wait::PATIENCE;
 use bindproxy_tests::{packages, ports};
 
+use crate::attempt::Attempt;
 use crate::page::{Page, SERVICE_PASSWORD, caching_proxy, find_device};
 
 const PHONE: &str = "10.1.2.3";
@@ -28,7 +27,8 @@ pub(crate) const INTRODUCTION: &str = "`/etc/dovecot/dovecot-ldap.conf.ext`";
 
 pub(crate) struct Dovecot {
     process: Process,
-    scratch: Scratch,
+    pub(crate) scratch: Scratch,
+    pub(crate) imap_port: u16,
 }
 
 impl Dovecot {
@@ -38,8 +38,13 @@ impl Dovecot {
 
     pub(crate) fn configured(page: &Page, settings: &str) -> Self {
         let scratch = Scratch::new("dovecot");
-        std::fs::set_permissions(scratch.path(), PermissionsExt::from_mode(0o755)).expect("open the directory");
         let ldap = scratch.write("ldap.conf.ext", settings);
+        Self::start_in(scratch, page, &format!("passdb {{\n  driver = ldap\n  args = {}\n}}", ldap.display()))
+    }
+
+    /// Starts Dovecot with further settings, which must include a `passdb`.
+    pub(crate) fn start_in(scratch: Scratch, page: &Page, settings: &str) -> Self {
+        std::fs::set_permissions(scratch.path(), PermissionsExt::from_mode(0o755)).expect("open the directory");
         let logging = page.block("`/etc/dovecot/conf.d/10-logging.conf`");
         let port = ports::free();
         let directory = scratch.path().display();
@@ -51,13 +56,11 @@ impl Dovecot {
         );
         write!(
             text,
-            "passdb {{\n  driver = ldap\n  args = {}\n}}\n\
-             userdb {{\n  driver = static\n  args = uid=nobody gid=nogroup home={directory}\n}}\n\
+            "userdb {{\n  driver = static\n  args = uid=nobody gid=nogroup home={directory}\n}}\n\
              service imap-login {{\n  chroot =\n  inet_listener imap {{\n    port = {port}\n  }}\n  \
              inet_listener imaps {{\n    port = 0\n  }}\n}}\n\
              service anvil {{\n  chroot =\n  unix_listener anvil-auth-penalty {{\n    mode = 0\n  }}\n}}\n\
-             service stats {{\n  chroot =\n}}\n",
-            ldap.display()
+             service stats {{\n  chroot =\n}}\n{settings}\n"
         )
         .expect("write to a string");
         let file = scratch.write("dovecot.conf", text);
@@ -68,7 +71,7 @@ impl Dovecot {
         );
         let socket = scratch.join("run/auth-client");
         process.wait_until("its auth socket", Duration::from_secs(30), || socket.exists());
-        Self { process, scratch }
+        Self { process, scratch, imap_port: port }
     }
 
     /// Returns what `doveadm` says about a login.
@@ -93,8 +96,13 @@ impl Dovecot {
         succeeded
     }
 
-    /// Sends logins in the protocol of its login processes, all at once, and tells which succeeded.
     fn logins(&self, logins: &[Login]) -> Vec<bool> {
+        let attempts: Vec<_> = logins.iter().map(|(user, password)| Attempt::new(PHONE, user, password)).collect();
+        self.attempts(&attempts)
+    }
+
+    /// Sends attempts in the protocol of its login processes, all at once, and tells which succeeded.
+    pub(crate) fn attempts(&self, attempts: &[Attempt]) -> Vec<bool> {
         let mut socket = UnixStream::connect(self.scratch.join("run/auth-client")).expect("its auth socket");
         socket.set_read_timeout(Some(PATIENCE)).expect("a time limit");
         let lines = BufReader::new(socket.try_clone().expect("a second handle")).lines();
@@ -105,18 +113,20 @@ impl Dovecot {
             Some((fields.next()?.parse::<usize>().ok()?, word == "OK"))
         });
         write!(socket, "VERSION\t1\t2\nCPID\t{}\n", std::process::id()).expect("greet");
-        for (id, (user, password)) in (1..).zip(logins) {
-            let plain = STANDARD.encode(format!("\0{user}\0{password}"));
-            let request = format!("AUTH\t{id}\tPLAIN\tservice=imap\tnologin\tno-penalty\tresp={plain}\n");
+        for (id, attempt) in (1..).zip(attempts) {
+            let address = &attempt.address;
+            let plain = attempt.sasl_plain();
+            let request =
+                format!("AUTH\t{id}\tPLAIN\tservice=imap\trip={address}\tnologin\tno-penalty\tresp={plain}\n");
             socket.write_all(request.as_bytes()).expect("ask");
         }
-        let mut told: Vec<_> = answers.take(logins.len()).collect();
+        let mut told: Vec<_> = answers.take(attempts.len()).collect();
         told.sort_unstable();
         told.into_iter().map(|(_, is_in)| is_in).collect()
     }
 }
 
-fn require_packages() {
+pub(crate) fn require_packages() {
     packages::require(&["/usr/sbin/dovecot", "/usr/bin/doveadm", "/usr/lib/dovecot/modules/auth/libauthdb_ldap.so"]);
 }
 

@@ -16,7 +16,7 @@ use crate::page::{Page, SERVICE_PASSWORD, find_device};
 
 /// Where Debian keeps the configuration. The tests change a copy.
 const STOCK: &str = "/etc/freeradius/3.0";
-const PROGRAMS: [&str; 4] =
+pub(crate) const PROGRAMS: [&str; 4] =
     ["/usr/sbin/freeradius", "/usr/lib/freeradius/rlm_ldap.so", "/usr/bin/radclient", "/usr/bin/eapol_test"];
 /// The address that the page gives to `eapol_test`, as the log shows it.
 const PHONE: &str = "AC-DE-48-00-11-22";
@@ -27,22 +27,28 @@ enum Method {
     EapTtls,
 }
 
-struct FreeRadius {
+pub(crate) struct FreeRadius {
     _process: Process,
     scratch: Scratch,
-    port: u16,
+    pub(crate) port: u16,
 }
 
 impl FreeRadius {
     fn start(page: &Page, front: &Endpoint) -> Self {
+        Self::start_with(page, front, |_, _| ())
+    }
+
+    /// Lets `prepare` make further changes to the copy of the configuration, and to the command.
+    pub(crate) fn start_with(page: &Page, front: &Endpoint, prepare: impl FnOnce(&Scratch, &mut Command)) -> Self {
         let scratch = Scratch::new("freeradius");
         let port = ports::free();
         process::run(Command::new("cp").arg("-R").arg(format!("{STOCK}/.")).arg(scratch.path()));
         follow(page, front, &scratch);
+        let mut command = Command::new(PROGRAMS[0]);
+        prepare(&scratch, &mut command);
         isolate(&scratch, port);
         let log = scratch.join("radius.log");
-        let mut process =
-            Process::start("freeradius", Command::new(PROGRAMS[0]).args(["-f", "-d"]).arg(scratch.path()), &log);
+        let mut process = Process::start("freeradius", command.args(["-f", "-d"]).arg(scratch.path()), &log);
         process.wait_until("ready", Duration::from_secs(60), || {
             std::fs::read_to_string(&log).is_ok_and(|log| log.contains("Ready to process requests"))
         });

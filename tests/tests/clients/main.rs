@@ -4,8 +4,10 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 
 mod apache;
+mod attempt;
 mod dovecot;
 mod failover;
+mod familiar;
 mod freeradius;
 mod freeradius_file;
 mod haproxy;
@@ -14,6 +16,7 @@ mod ldap_utils;
 mod migration;
 mod nslcd;
 mod page;
+mod password_caches;
 mod postfix;
 mod postgresql;
 mod python;

@@ -1,0 +1,106 @@
+//! Logins at Dovecot 2.3 and Postfix.
+
+use std::thread;
+
+use bindproxy_tests::guessing::RIGHT;
+use bindproxy_tests::request;
+
+use super::mail_server::Answer::{Accepted, Rejected, Unavailable};
+use super::mail_server::{MailServer, smtp};
+use super::site::{HOTEL, LAPTOP, ODD_NAMES, PHONE, Site, USER, correct};
+use crate::attempt::Attempt;
+
+#[test]
+fn familiar_addresses_keep_working_during_1000_guesses() {
+    let site = Site::start();
+    // The example must disable this cache.
+    let server = MailServer::start(&site, "auth_cache_size = 1M");
+    let postfix = server.start_postfix();
+    let log_in = || {
+        for address in [PHONE, LAPTOP] {
+            assert_eq!(server.imap(&correct(address)), Accepted, "IMAP from {address}");
+            assert_eq!(smtp(&postfix, &correct(address)), Accepted, "SMTP from {address}");
+        }
+        4
+    };
+    log_in();
+    site.withstands(|attempts| server.send(attempts), log_in);
+    assert_eq!(server.imap(&correct(HOTEL)), Rejected);
+    assert_eq!(smtp(&postfix, &correct(HOTEL)), Rejected);
+    assert_eq!(server.records().len(), 2, "a failed login records no address");
+}
+
+#[test]
+fn a_familiar_address_still_needs_the_password_the_account_and_the_proxy() {
+    let mut site = Site::start();
+    let server = MailServer::start(&site, "");
+    let postfix = server.start_postfix();
+    let answers = |attempt: Attempt| {
+        thread::scope(|scope| {
+            let imap = scope.spawn(|| server.imap(&attempt));
+            [smtp(&postfix, &attempt), imap.join().expect("the IMAP client's thread")]
+        })
+    };
+    let deleted = site.directory.add_account("bob");
+    for user in [USER, "bob"] {
+        assert_eq!(answers(Attempt::new(PHONE, user, RIGHT)), [Accepted; 2]);
+    }
+    assert_eq!(server.records().len(), 2);
+
+    assert_eq!(answers(Attempt::new(PHONE, USER, "incorrect")), [Rejected; 2]);
+    assert_eq!(site.slapd().failures(&site.dn), 1);
+    assert_eq!(answers(Attempt::new(PHONE, USER, "")), [Rejected; 2]);
+    assert_eq!(site.slapd().admin().ask(&request::delete(&deleted)).code(), 0);
+    assert_eq!(answers(Attempt::new(PHONE, "bob", RIGHT)), [Rejected; 2]);
+
+    assert_eq!(answers(correct(PHONE)), [Accepted; 2]);
+    site.stop_proxies();
+    let [over_smtp, over_imap] = answers(correct(PHONE));
+    assert_eq!(over_imap, Unavailable);
+    // Postfix 3.7 does not pass on that a failure is temporary.
+    assert_ne!(over_smtp, Accepted);
+}
+
+#[test]
+fn an_address_expires_30_days_after_its_last_login() {
+    let site = Site::start();
+    let server = MailServer::start(&site, "");
+    assert_eq!([PHONE, LAPTOP].map(|address| server.imap(&correct(address))), [Accepted; 2]);
+    site.block(|attempts| server.send(attempts));
+
+    server.set_age_of_records(29);
+    server.run_daily_job();
+    assert_eq!(server.send(&[correct(PHONE), correct(LAPTOP)]), 2);
+
+    server.set_age_of_records(31);
+    assert_eq!(server.imap(&correct(PHONE)), Accepted);
+    server.run_daily_job();
+    assert_eq!([PHONE, LAPTOP].map(|address| server.imap(&correct(address))), [Accepted, Rejected]);
+}
+
+/// By default, Dovecot rejects most of these names itself.
+#[test]
+fn a_name_cannot_change_a_filter_or_a_path_even_if_dovecot_allows_every_character() {
+    let site = Site::start();
+    let server = MailServer::start(&site, "auth_username_chars =");
+    assert_eq!(server.imap(&correct(PHONE)), Accepted);
+    let binds = site.slapd().binds(&site.dn);
+    for address in [PHONE, HOTEL] {
+        assert_eq!(server.send(&ODD_NAMES.map(|name| Attempt::new(address, name, RIGHT))), 0);
+    }
+    assert_eq!(site.slapd().binds(&site.dn), binds);
+
+    site.block(|attempts| server.send(attempts));
+    let names = ["x/../../outside".to_owned(), format!("x/../{HOTEL}_{USER}"), "a*(b)".to_owned()];
+    for name in &names {
+        site.directory.add_account(name);
+        assert_eq!(server.imap(&Attempt::new(PHONE, name, RIGHT)), Accepted, "{name}");
+    }
+    assert_eq!(server.records().len(), 1 + names.len(), "each record is in the folder: {:?}", server.records());
+    assert_eq!(server.imap(&correct(HOTEL)), Rejected, "another user has made the address familiar");
+
+    // The filters use this name as a placeholder.
+    site.slapd().add_user("~", "other");
+    site.directory.add_account("bob");
+    assert_eq!(server.send(&[Attempt::new(HOTEL, "bob", "other")]), 0);
+}
