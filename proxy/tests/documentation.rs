@@ -56,14 +56,23 @@ fn the_reference_of_the_configuration_is_current() {
     assert!(document("docs/configuration.md") == page, "docs/configuration.md is stale: run `make generate`");
     for told in [
         "\n## relays[].targets[].tls\n",
-        "| `cache.ttlSeconds` | integer, 1 to 31622400 | `900` |",
-        "| **`listeners`** |",
-        "| `logging.level` |",
-        "| `upstreams[].tls.caFile` |",
+        "\n### cache.ttlSeconds\n\n`ttlSeconds`: integer, 1 to 31622400. Default: `900`.\n\nHow long ",
+        "\n- [`listeners`](#listeners): list of mapping. **Required.** *Needs a restart.* The addresses ",
+        "\n### upstreams[].tls.caFile\n\n`caFile`: string.\n",
+        "\n- `Shadow`: Forward every bind",
     ] {
         assert!(page.contains(told), "{told:?} is missing");
     }
-    assert!(!page.lines().any(|row| row.split(" | ").nth(1) == Some("")), "a type is missing");
+    assert!(!page.contains(": .") && !page.contains("list of ."), "a type is missing");
+}
+
+#[test]
+fn only_an_option_with_the_same_description_is_linked() {
+    let description = "The port of the syslog server.";
+    let link = config::reference_link("audit.output.syslog.port", description);
+    assert_eq!(link.as_deref(), Some("configuration.md#auditoutputsyslogport"));
+    assert_eq!(config::reference_link("upstreams[].port", description), None);
+    assert_eq!(config::reference_link("replicas", description), None);
 }
 
 #[test]

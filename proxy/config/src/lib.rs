@@ -68,7 +68,7 @@ pub use named_files::{
 };
 pub use overrides::Overrides;
 pub use problem::{Problem, Problems, Report};
-pub use reference_page::reference_text;
+pub use reference_page::{reference_link, reference_text};
 pub use relay::{Relay, RelayStrategy, RelayTarget, RelayTls, RelayTlsMode, SendProxyProtocol};
 pub use restart_only::RestartOnly;
 pub use review::{Checked, Reviewed, admin_of, as_written, check, review, schema_text, watched_files};

@@ -20,7 +20,7 @@ listeners: [{name: ldap, address: \"127.0.0.1:3389\"}]
 upstreams: [{name: dc1, host: dc1.corp.example, tls: {mode: LDAPS}}]
 ```
 
-Each option is shown with its full key. For example, `logging.level` is the option `level` in the `logging` section, and `upstreams[].host` is the option `host` in an item of the `upstreams` list. Options in **bold** are required whenever their section is present. The proxy rejects a file that contains an unknown option.
+Each heading is the full key of an option. For example, `logging.level` is the option `level` in the `logging` section, and `upstreams[].host` is the option `host` in an item of the `upstreams` list. An option marked **Required** must be set whenever its section is present. The proxy rejects a file that contains an unknown option.
 
 A reload applies changes to all options except those marked *Needs a restart*. A change to the directory servers [takes effect once one of them works](migration.md#when-a-change-waits). For reloading, using multiple files, and key file formats, see [Configuration files](operations.md#configuration-files).
 ";
@@ -32,26 +32,82 @@ pub fn reference_text() -> String {
     page
 }
 
-/// Writes the table of a mapping's fields, then the sections of the mappings in it.
+/// Returns a link to the option `key`, such as `upstreams[].host`, if the reference gives it this description.
+pub fn reference_link(key: &str, expected_description: &str) -> Option<String> {
+    let mut field = shape::schema();
+    for name in key.split('.') {
+        field = contents(field)["properties"].get(name.trim_end_matches("[]"))?;
+    }
+    let has_heading = !is_mapping(contents(field));
+    (has_heading && description(field) == expected_description).then(|| format!("configuration.md#{}", anchor(key)))
+}
+
+/// Writes a list of the mappings in a mapping, a heading for each other option, and then the sections of the mappings.
 fn section(page: &mut String, path: &str, mapping: &Value) {
     let Some(properties) = mapping["properties"].as_object() else { return };
     if !path.is_empty() {
         let _ = write!(page, "\n## {path}\n\n{}\n", description(mapping));
     }
-    page.push_str("\n| Option | Type | Default | Description |\n|---|---|---|---|\n");
     let is_required = |name: &str| list(&mapping["required"]).iter().any(|required| required == name);
     let mut fields: Vec<_> = properties.iter().collect();
     fields.sort_by_key(|(name, _)| !is_required(name));
+    let mut mappings = String::new();
+    let mut options = String::new();
     let mut below = String::new();
     for (name, field) in fields {
-        let bold = if is_required(name) { "**" } else { "" };
-        let own_path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
-        let kind = kind(&mut below, &own_path, resolved(field));
-        let meaning = (description(field) + &choices(resolved(field))).replace('|', "\\|");
-        let mark = if RestartOnly::includes(&own_path) { "*Needs a restart.* " } else { "" };
-        let _ = writeln!(page, "| {bold}`{own_path}`{bold} | {kind} | {} | {mark}{meaning} |", default(field));
+        let key = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+        let summary = summary(&key, field, is_required(name));
+        let meaning = description(field);
+        if is_mapping(contents(field)) {
+            let brackets = if resolved(field)["items"].is_object() { "[]" } else { "" };
+            let _ = writeln!(mappings, "- [`{name}`](#{}): {summary} {meaning}", anchor(&key));
+            section(&mut below, &format!("{key}{brackets}"), contents(field));
+        } else {
+            let _ = write!(options, "\n### {key}\n\n`{name}`: {summary}\n\n{meaning}\n");
+            paragraph(&mut options, &choices(resolved(field)));
+        }
     }
+    paragraph(page, &mappings);
+    page.push_str(&options);
     page.push_str(&below);
+}
+
+fn paragraph(page: &mut String, lines: &str) {
+    if !lines.is_empty() {
+        page.push('\n');
+        page.push_str(lines);
+    }
+}
+
+/// Returns the type, the default, and the marks of an option.
+fn summary(key: &str, field: &Value, is_required: bool) -> String {
+    let mut text = format!("{}.", kind(resolved(field)));
+    // The default of a mapping is left out, since its own options show it.
+    if !field["default"].is_null() && !field["default"].is_object() {
+        let _ = write!(text, " Default: {}.", quoted(&field["default"]));
+    }
+    if is_required {
+        text.push_str(" **Required.**");
+    }
+    if RestartOnly::includes(key) {
+        text.push_str(" *Needs a restart.*");
+    }
+    text
+}
+
+/// Returns the anchor that Markdown renderers create for the heading of an option.
+fn anchor(key: &str) -> String {
+    key.to_lowercase().chars().filter(char::is_ascii_alphanumeric).collect()
+}
+
+fn is_mapping(schema: &Value) -> bool {
+    schema["properties"].is_object()
+}
+
+/// Returns the schema of a field, or that of its items if it is a list.
+fn contents(field: &Value) -> &Value {
+    let schema = resolved(field);
+    schema.get("items").map_or(schema, resolved)
 }
 
 /// Follows a reference to a definition, also that of an optional field.
@@ -61,15 +117,13 @@ fn resolved(field: &Value) -> &Value {
     pointer.and_then(|pointer| shape::schema().pointer(pointer)).unwrap_or(field)
 }
 
-/// Names the type of a field, and writes the section that the name links to.
-fn kind(below: &mut String, path: &str, schema: &Value) -> String {
-    if schema["properties"].is_object() {
-        section(below, path, schema);
-        let anchor: String = path.to_lowercase().chars().filter(char::is_ascii_alphanumeric).collect();
-        return format!("[mapping](#{anchor})");
+/// Names the type of a field.
+fn kind(schema: &Value) -> String {
+    if is_mapping(schema) {
+        return "mapping".to_owned();
     }
     if schema["items"].is_object() {
-        return format!("list of {}", kind(below, &format!("{path}[]"), resolved(&schema["items"])));
+        return format!("list of {}", kind(resolved(&schema["items"])));
     }
     let values = list(&schema["oneOf"]).iter().map(|choice| &choice["const"]).chain(list(&schema["enum"]));
     let values: Vec<_> = values.map(quoted).collect();
@@ -90,17 +144,9 @@ fn kind(below: &mut String, path: &str, schema: &Value) -> String {
 fn choices(schema: &Value) -> String {
     let mut text = String::new();
     for choice in list(&schema["oneOf"]) {
-        let _ = write!(text, "<br>{}: {}", quoted(&choice["const"]), description(choice));
+        let _ = writeln!(text, "- {}: {}", quoted(&choice["const"]), description(choice));
     }
     text
-}
-
-/// Returns the default of a field. That of a mapping is left out, since its own fields show it.
-fn default(field: &Value) -> String {
-    match &field["default"] {
-        Value::Null | Value::Object(_) => String::new(),
-        value => quoted(value),
-    }
 }
 
 fn quoted(value: &Value) -> String {

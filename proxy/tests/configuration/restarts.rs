@@ -2,6 +2,12 @@
 
 use std::collections::BTreeSet;
 
+/// Returns the name of the field whose type and marks are on this line, in a list of links or below a heading.
+fn field_name(line: &str) -> Option<&str> {
+    let (name, rest) = line.trim_start_matches("- [").strip_prefix('`')?.split_once('`')?;
+    rest.starts_with([':', ']']).then_some(name)
+}
+
 /// Returns the fields of a reference page that lack `mark`.
 fn unmarked(page: &str, mark: &str) -> Vec<String> {
     let mut section = "";
@@ -9,9 +15,9 @@ fn unmarked(page: &str, mark: &str) -> Vec<String> {
     for line in page.lines().take_while(|line| *line != "## status") {
         if let Some(heading) = line.strip_prefix("## ") {
             section = heading;
-        } else if (line.starts_with("| `") || line.starts_with("| **`")) && !line.contains(mark) {
-            let key = line.split('`').nth(1).unwrap();
-            let name = key.rsplit_once('.').map_or(key, |(_, name)| name);
+        } else if let Some(name) = field_name(line)
+            && !line.contains(mark)
+        {
             fields.push(format!("{section}: {name}"));
         }
     }

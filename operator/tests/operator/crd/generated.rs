@@ -27,11 +27,12 @@ fn the_reference_page_is_up_to_date() {
     assert_up_to_date("docs/reference.md", &page);
     for expected in [
         "## spec.upstreams[].tls\n",
-        "| `cache.ttlSeconds` | integer, 1 to ",
-        "| **`relays[].targets[].host`** |",
-        "| `logging.level` |",
-        "| `status.readyReplicas` |",
-        "cluster.port is immutable",
+        "- [`ttlSeconds`](configuration.md#cachettlseconds): integer, 1 to 31622400. Default: `900`.\n",
+        "- [`tls`](#specupstreamstls): object.\n",
+        "### cluster.port\n\n`port`: integer, 1024 to 65535. Default: `7946`. *Replaces the pods.*\n\nThe port for ",
+        "### listeners[].port\n\n`port`: integer, 1 to 65535. **Required.**",
+        "### status.readyReplicas\n",
+        "metadata.name must be 40 characters or fewer",
     ] {
         assert!(page.contains(expected), "{expected:?} is missing");
     }
