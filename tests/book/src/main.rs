@@ -6,6 +6,7 @@
 mod check;
 mod page;
 mod preprocess;
+mod search_terms;
 
 use std::io;
 use std::path::Path;

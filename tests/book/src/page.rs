@@ -100,7 +100,7 @@ pub fn anchors(text: &str) -> BTreeSet<String> {
 }
 
 /// Returns the anchor that GitHub and mdBook make of a heading.
-fn anchor_of(heading: &str) -> String {
+pub fn anchor_of(heading: &str) -> String {
     let hyphenated = heading.trim().to_lowercase().replace(' ', "-");
     hyphenated.chars().filter(|c| c.is_alphanumeric() || matches!(c, '-' | '_')).collect()
 }

@@ -9,6 +9,7 @@ use anyhow::Context as _;
 use serde_json::Value;
 
 use crate::page::{self, BOOK, Destination, Link, REPOSITORY};
+use crate::search_terms;
 
 /// Takes mdBook's `[context, book]`, and returns the converted book.
 pub fn book((_, mut book): (Value, Value)) -> anyhow::Result<Value> {
@@ -19,7 +20,11 @@ pub fn book((_, mut book): (Value, Value)) -> anyhow::Result<Value> {
 fn convert_chapters(items: &mut Value) {
     for chapter in items.as_array_mut().into_iter().flatten().filter_map(|item| item.get_mut("Chapter")) {
         if let (Some(text), Some(path)) = (chapter["content"].as_str(), chapter["source_path"].as_str()) {
-            chapter["content"] = convert_page(text, &Path::new(BOOK).join(path)).into();
+            let mut converted = convert_page(text, &Path::new(BOOK).join(path));
+            if search_terms::PAGES.contains(&path) {
+                converted = search_terms::added_to(&converted);
+            }
+            chapter["content"] = converted.into();
         }
         convert_chapters(&mut chapter["sub_items"]);
     }
