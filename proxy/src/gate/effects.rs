@@ -30,14 +30,14 @@ pub(super) fn count_and_log(metrics: &Metrics, effects: &[StoreEffect], origin: 
             }
             StoreEffect::Recorded(_) | StoreEffect::Derived(_) => {}
             StoreEffect::LastGoodEnded { name } => {
-                tracing::debug!(name = %ShortHash(name.short()), "the last good password is no longer valid");
+                tracing::debug!(name = %ShortHash(name.short()), "the known-good password is no longer valid");
             }
             StoreEffect::UpstreamDistrusted { upstream } => {
                 tracing::warn!(
                     %upstream,
-                    "the directory server refuses passwords that were right, for many accounts at once. Unless they were all \
-                     changed, check its password backend (saslauthd, a remote server). The proxy forgets these failures as \
-                     soon as one of the passwords is accepted again"
+                    "the directory server is rejecting the known-good passwords of many accounts; unless they were all \
+                     changed, check its password backend (saslauthd or a remote server); the proxy clears these \
+                     failures as soon as one of the passwords is accepted again"
                 );
             }
             StoreEffect::UpstreamTrusted { upstream } => {
@@ -52,7 +52,7 @@ pub(super) fn count_and_log(metrics: &Metrics, effects: &[StoreEffect], origin: 
                 };
                 cache.removed(reason, *removed as u64);
                 let name = name.map(|name| ShortHash(name.short()).to_string());
-                tracing::debug!(name, ?cause, removed, "failed binds purged");
+                tracing::debug!(name, ?cause, removed, "cached failures cleared");
             }
         }
     }

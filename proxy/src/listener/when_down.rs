@@ -42,11 +42,11 @@ impl Reopening {
             }
             match self.listen(bound.take()) {
                 Ok(socket) => {
-                    tracing::info!(%listener, "the listener takes connections again");
+                    tracing::info!(%listener, "the listener accepts connections again");
                     return socket;
                 }
                 Err(_) if std::mem::replace(&mut has_logged, true) => {}
-                Err(error) => tracing::error!(%error, "cannot open a listener again yet"),
+                Err(error) => tracing::error!(%error, "cannot reopen a listener yet"),
             }
         }
     }

@@ -86,7 +86,7 @@ pub fn is_exhausted(error: &io::Error) -> bool {
 pub fn log_exhausted(now: ProcessTick) {
     static THROTTLE: LogThrottle = LogThrottle::every(LOG_INTERVAL);
     if THROTTLE.is_due(now) {
-        tracing::error!("the limit of open files has no room for another connection; {REMEDY}");
+        tracing::error!("the limit of open files does not allow another connection; {REMEDY}");
     }
 }
 

@@ -82,7 +82,7 @@ fn parse_text(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> {
         return if octets.len() < MAX_TEXT_BYTES { Ok(None) } else { Err(ProxyHeaderError::TooLong(octets.len())) };
     };
     // The library's errors quote the input, which an untrusted client has chosen.
-    let malformed = || ProxyHeaderError::Malformed("the line is no header of version 1".to_owned());
+    let malformed = || ProxyHeaderError::Malformed("the line is not a version 1 header".to_owned());
     let line = octets.get(..=end).filter(|line| line.ends_with(b"\r\n")).ok_or_else(malformed)?;
     let ends = match ppp::v1::Header::try_from(line).map_err(|_| malformed())?.addresses {
         ppp::v1::Addresses::Tcp4(it) => Some(Ends::new(

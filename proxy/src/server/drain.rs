@@ -76,7 +76,7 @@ impl Server {
             std::thread::sleep(SHORT_POLL);
         }
         if !cluster.has_left() {
-            tracing::warn!("not every member received everything in time; they synchronise among themselves");
+            tracing::warn!("some members did not receive all updates in time; they will synchronize with each other");
         }
         wait_for(self.shared.statistics.hand_over(self.shared.clock.now().until(end).min(STATISTICS_TIME)));
         cluster.stop();
@@ -99,7 +99,7 @@ fn wait_for(hand_over: impl Future<Output = ()> + Send) {
     };
     std::thread::scope(|scope| {
         if let Err(error) = std::thread::Builder::new().name("hand-over".to_owned()).spawn_scoped(scope, run) {
-            tracing::error!(%error, "cannot start the hand-over thread; the other members synchronise later");
+            tracing::error!(%error, "cannot start the handover thread; the other members will synchronize later");
         }
     });
 }

@@ -22,7 +22,7 @@ impl Session {
         }
         let can_move = self.link.can_move();
         match self.advice() {
-            Advice::CutOff => return self.lose_upstream("the directory server answers nothing"),
+            Advice::CutOff => return self.lose_upstream("the directory server does not respond"),
             Advice::Leave => {}
             Advice::Stay if can_move && self.link.has_own_connection() && self.has_better_server() => {}
             Advice::Stay if self.is_due_to_fail_back(self.worker.now()) && !can_move => {

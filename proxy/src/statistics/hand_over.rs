@@ -33,11 +33,9 @@ impl Statistics {
         };
         let _ = tokio::time::timeout(limit, steps).await;
         if is_complete {
-            tracing::info!("another member has taken over the counts and devices");
+            tracing::info!("statistics were handed over to another member");
         } else {
-            tracing::info!(
-                "no member has taken over all counts and devices; the reports say since when they are whole"
-            );
+            tracing::info!("statistics handover is incomplete; reports will show the period they fully cover");
         }
     }
 

@@ -81,7 +81,7 @@ pub(super) async fn log_in(
     match page.authenticate(name, &password, peer).await {
         Ok(cookie) => ([cookie], Redirect::to(next)).into_response(),
         Err(error) => {
-            page.log(name, |name| tracing::info!(%name, %peer, %error, "nobody signed in to the status page"));
+            page.log(name, |name| tracing::info!(%name, %peer, %error, "a sign-in to the status page failed"));
             let (status, advice) = error.advice();
             page.sign_in_form(status, next, Some(advice))
         }
@@ -92,7 +92,7 @@ pub(super) async fn log_in(
 enum LogInError {
     #[error("the status page needs no login")]
     NotNeeded,
-    #[error("no account, or not one that may see the page")]
+    #[error("the account does not exist or is not allowed to view the page")]
     NotAllowed,
     #[error(transparent)]
     People(#[from] PeopleError),
@@ -148,7 +148,7 @@ impl Page {
         let session = (self.connect)(peer.ip()).map_err(SignInError::from)?;
         sign_in::bind(session, &person.dn, password.as_bytes()).await?;
         let role = rights.role;
-        self.log(&person.dn, |name| tracing::info!(%name, %peer, ?role, "somebody signed in to the status page"));
+        self.log(&person.dn, |name| tracing::info!(%name, %peer, ?role, "a user signed in to the status page"));
         Ok(self.entrance.sign_in(&person.login, &person.dn, rights, &config))
     }
 }

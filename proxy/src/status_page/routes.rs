@@ -205,7 +205,7 @@ async fn forget(
         return page.found("Nothing to clear", &visitor, &forms::message("Nothing to clear", sentence));
     }
     page.log(&form.name, |name| {
-        tracing::info!(%name, by = visitor.login.as_deref(), "failed binds forgotten on the status page");
+        tracing::info!(%name, by = visitor.login.as_deref(), "cached failures cleared from the status page");
     });
     page.found("Cleared", &visitor, &forms::forgotten(&form.name, &report))
 }

@@ -19,9 +19,9 @@ const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 
 #[derive(Debug, Error)]
 pub(super) enum SignInError {
-    #[error("the name or the password is wrong")]
+    #[error("the name or the password is incorrect")]
     Wrong,
-    #[error("the directory refuses the login with result {code}: {diagnostic}")]
+    #[error("the directory rejected the login with result {code}: {diagnostic}")]
     Refused { code: u32, diagnostic: String },
     #[error(transparent)]
     Connection(#[from] io::Error),

@@ -58,7 +58,7 @@ fn nobody_is_shut_out_after_an_outage() {
         users.iter().zip(&before).all(|(dn, before)| asked(dn) >= before + 2)
     });
     assert!(distrusted(&proxy));
-    assert!(proxy.log().contains("refuses passwords that were right"), "{}", proxy.log());
+    assert!(proxy.log().contains("is rejecting the known-good passwords"), "{}", proxy.log());
 
     for dn in &users {
         set_password(&slapd, dn, if *dn == users[0] { "next" } else { "right" });
@@ -114,5 +114,5 @@ fn used_one_time_codes_are_no_outage() {
         slapd.modify(dn, &token);
         assert_eq!([(); 2].map(|()| login(&front, dn, PASSWORD_AND_CODE)), [0, 49]);
     }
-    assert!(!proxy.log().contains("refuses passwords that were right"), "{}", proxy.log());
+    assert!(!proxy.log().contains("is rejecting the known-good passwords"), "{}", proxy.log());
 }

@@ -35,7 +35,7 @@ fn a_client_that_seals_is_refused_within_tls_and_the_log_says_why() {
     let secure = Configuration::in_front_of(&samba.ldaps()).start();
     let (is_served, output) = sealed_login(&secure.endpoint(), "sealing", "right");
     assert!(!is_served && output.contains("LDAP error 53"), "{output}");
-    assert!(secure.log().contains("leave such clients at the domain controllers"), "{}", secure.log());
+    assert!(secure.log().contains("connect these clients directly to the domain controllers"), "{}", secure.log());
 }
 
 #[test]

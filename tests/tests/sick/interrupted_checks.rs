@@ -80,5 +80,5 @@ fn pause_during_check(configure: fn(Configuration, &Scratch) -> Configuration, d
         waiting.join().unwrap()
     });
     assert_eq!(result, 0);
-    assert!(!proxy.log().contains("upstream is no longer sick"), "{}", proxy.log());
+    assert!(!proxy.log().contains("upstream is no longer degraded"), "{}", proxy.log());
 }

@@ -68,7 +68,7 @@ impl DirectoryLookup {
     fn log_limit(&self, upstream: &str, limit: SearchLimit) {
         static LOG: LogThrottle = LogThrottle::every(LOG_LIMIT_EVERY);
         if LOG.is_due(self.dialer.clock.now()) {
-            tracing::warn!(upstream, "a search for people or locks is incomplete: {limit}");
+            tracing::warn!(upstream, "a search for users or locked accounts is incomplete: {limit}");
         }
     }
 

@@ -86,7 +86,7 @@ impl Api {
 
     async fn of_one_name(&self, lookup: &DirectoryLookup, who: &Pasted) -> Result<Subject, Unresolved> {
         let exact = exactly(lookup, who).await.inspect_err(|problem| {
-            tracing::debug!(%problem, "cannot ask a directory for people");
+            tracing::debug!(%problem, "cannot search a directory for users");
         });
         let search = NameSearch::of(lookup, &exact);
         let has_answered = exact.is_ok();

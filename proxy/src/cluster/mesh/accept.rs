@@ -81,7 +81,7 @@ async fn greet(greeting: Greeting, stream: TcpStream, address: SocketAddr, displ
                     tracing::debug!(%address, %error, "a greeting on the cluster port failed");
                 }
                 // The greeting has warned with both versions.
-                Some(ClusterRejection::Version) => tracing::debug!(%address, %error, "refused a member"),
+                Some(ClusterRejection::Version) => tracing::debug!(%address, %error, "rejected a cluster member"),
                 Some(_) => tracing::warn!(%address, %error, "rejected a connection to the cluster port"),
             }
         }

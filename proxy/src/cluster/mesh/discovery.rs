@@ -185,7 +185,7 @@ async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) {
             let is_expected = mesh.plan.borrow().expects_member(address);
             match failure {
                 _ if !is_expected => {
-                    tracing::debug!(%address, %error, "found no member at an address that is not listed")
+                    tracing::debug!(%address, %error, "found no member at an unlisted address")
                 }
                 Failure::NotAMember => {
                     if let Some(rejection) = error.rejection() {
@@ -202,8 +202,8 @@ async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) {
                     tracing::warn!(
                         %address,
                         own_version = env!("CARGO_PKG_VERSION"),
-                        "this member and the one at an address cannot read each other's messages; run the same release \
-                         of bindproxy on all members; retrying in a minute"
+                        "this member and the member at this address cannot read each other's messages; run the same \
+                         release of bindproxy on all members; retrying in a minute"
                     );
                 }
                 Failure::Unreachable => tracing::debug!(%address, %error, "cannot reach a member"),

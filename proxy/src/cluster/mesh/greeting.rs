@@ -52,7 +52,7 @@ pub(super) enum GreetingError {
     NoGreeting,
     #[error("cannot encode our greeting: {0}")]
     Unwritable(#[from] EncodeError),
-    #[error("refused: {0:?}")]
+    #[error("rejected: {0:?}")]
     Refused(HelloRefusal),
     #[error("the member is already connected")]
     Alias(NodeId),

@@ -79,7 +79,7 @@ impl Mesh {
                 Pushed::Dropped => metrics.dropped.inc(),
                 Pushed::Overflowed => {
                     metrics.dropped.inc();
-                    link.abort("the send queue is full because the member does not read");
+                    link.abort("the send queue is full because the member is not reading");
                 }
             }
         }
@@ -109,14 +109,15 @@ impl Mesh {
             tracing::warn!(
                 members,
                 entries,
-                "this member starts without the failed binds of members that it cannot read"
+                "this member starts without the cached failures of members whose messages it cannot read"
             );
         } else {
             tracing::warn!(
                 members,
                 entries,
-                "joining the cluster took too long, so this member starts with the failed binds that it has; check \
-                 that the addresses of cluster.discovery are reachable and have certificates of this cluster"
+                "joining the cluster took too long, so this member starts with only the cached failures that it \
+                 already has; check that the addresses in cluster.discovery are reachable and present this cluster's \
+                 certificates"
             );
         }
         self.handle.set_joined(complete);
@@ -161,8 +162,9 @@ impl Mesh {
             MetricEvent::ClockJumped => {
                 metrics.clock_jumps.inc();
                 tracing::warn!(
-                    "the cluster's time was far ahead of this member's, as after a pause of its machine, or when two \
-                     clusters meet; it has dropped its failed binds, and gets back those that other members know"
+                    "the cluster's time was far ahead of this member's, which happens when a machine is paused or two \
+                     clusters merge; this member has cleared its cached failures and will receive those of the other \
+                     members"
                 );
             }
         }

@@ -39,7 +39,7 @@ pub(super) async fn run<S: Stream>(
     // The node hears of the connection before its first message, because both take the same channel.
     let end = match mesh.report(NodeEvent::Linked { link: id, direction, hello: hello.clone() }).await {
         Ok(()) => serve(mesh, &link, stream, unread).await,
-        Err(_) => LinkEnd::Ended("the process ends"),
+        Err(_) => LinkEnd::Ended("the process is shutting down"),
     };
     if let LinkEnd::Malformed(error) = &end {
         mesh.cannot_read(&hello, error);
@@ -92,7 +92,7 @@ async fn read(mesh: &Rc<Mesh>, link: &Link, mut stream: ReadHalf<impl Stream>, u
                     introductions::on_message(mesh, link, &message);
                     // This waits while the node is behind, so that the queue of the other side fills and not this one.
                     if mesh.report(NodeEvent::Received { link: link.id, message }).await.is_err() {
-                        return LinkEnd::Ended("the process ends");
+                        return LinkEnd::Ended("the process is shutting down");
                     }
                 }
                 Ok(None) => break,

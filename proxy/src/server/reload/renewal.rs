@@ -47,7 +47,7 @@ impl Reloader {
         match self.apply(&renewed).await {
             Ok(()) => {
                 self.announce_material(&renewed);
-                tracing::info!(hash = %renewed.hash, "read the files of the active configuration again");
+                tracing::info!(hash = %renewed.hash, "reloaded the files that the active configuration refers to");
                 self.active.lock().loaded = renewed;
             }
             Err(error) => tracing::error!(%error, "cannot use the changed files of the active configuration"),

@@ -120,7 +120,11 @@ impl StateFile {
         if let (Some(taken), Some(key_file)) = (taken_over.as_mut(), &cache.key_file)
             && let Err(error) = self.write(taken, key_file, is_final)
         {
-            tracing::warn!(file = %taken.path.display(), %error, "cannot keep the report's counts in cache.stateFile");
+            tracing::warn!(
+                file = %taken.path.display(),
+                %error,
+                "cannot save the report's statistics in cache.stateFile"
+            );
         }
     }
 
@@ -211,7 +215,7 @@ impl StateFile {
             (Some(error), before) if before.as_ref() != Some(error) => {
                 tracing::warn!(file = %path.display(), error, "cannot write cache.stateFile, will retry");
             }
-            (None, Some(_)) => tracing::info!(file = %path.display(), "cache.stateFile is written again"),
+            (None, Some(_)) => tracing::info!(file = %path.display(), "cache.stateFile can be written again"),
             (Some(_) | None, _) => {}
         }
         self.gate.metrics().state_file_failing(write_error.is_some());
@@ -245,7 +249,12 @@ impl StateFile {
             Err(error) => {
                 let aside = files::set_aside(path).map_err(WriteError::InTheWay)?;
                 let (file, kept_as) = (path.display(), aside.display());
-                tracing::warn!(%file, %kept_as, %error, "cannot use cache.stateFile; starting without its failed binds");
+                tracing::warn!(
+                    %file,
+                    %kept_as,
+                    %error,
+                    "cannot use cache.stateFile; starting without its cached failures"
+                );
                 taken.unread.push(unread(&aside, &error));
             }
         }
@@ -277,7 +286,7 @@ impl StateFile {
         let now = time.now();
         let facts = cache.restore(saved.into_restorable(now, time.host_time()), self.role, now).len();
         cache.resume_suspicion(now);
-        tracing::info!(facts, entries = cache.stats().live, "failed binds restored");
+        tracing::info!(facts, entries = cache.stats().live, "cached failures restored");
     }
 
     fn write(&self, taken: &mut TakenOver, key_file: &Path, is_final: bool) -> Result<(), WriteError> {

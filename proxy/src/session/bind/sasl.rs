@@ -45,8 +45,9 @@ impl BindExchange<'_> {
             tracing::info!(
                 source = %self.session.source,
                 listener = %self.session.listener.name,
-                "the directory refuses a SASL or NTLM login with result 53; Active Directory allows no signing or sealing within \
-                 the upstream's TLS, so leave such clients at the domain controllers"
+                "the directory rejected a SASL or NTLM bind with result 53; Active Directory does not allow signing or \
+                 sealing over the upstream's TLS connection, so connect these clients directly to the domain \
+                 controllers"
             );
         }
     }

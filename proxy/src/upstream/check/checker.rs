@@ -62,7 +62,7 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
         let targets = current();
         let problem = targets.different_directories();
         if let Some(problem) = problem.as_ref().filter(|_| problem != known_problem) {
-            tracing::warn!("the upstreams are not one directory: {problem}");
+            tracing::warn!("the upstreams do not serve the same directory: {problem}");
         }
         known_problem = problem;
         let policy = targets.policy.health_check.clone();

@@ -71,7 +71,7 @@ fn log_remarks(upstream: &str, before: &Listing, after: &Listing) {
         tracing::warn!(upstream, endpoints = after.servers.len(), "{remark}");
     }
     if remarks.is_empty() && !told.is_empty() {
-        tracing::info!(upstream, "DNS lists the servers without problems again");
+        tracing::info!(upstream, "the problems with the servers that DNS lists are resolved");
     }
 }
 

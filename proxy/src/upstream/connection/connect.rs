@@ -135,7 +135,11 @@ impl Dialer {
                     return Err(error.into());
                 }
                 if target.state.dns_log.is_due(self.clock.now()) {
-                    tracing::warn!(upstream = %target.upstream, %error, "DNS fails, so the last addresses stay in use");
+                    tracing::warn!(
+                        upstream = %target.upstream,
+                        %error,
+                        "the DNS lookup failed, so the last known addresses stay in use"
+                    );
                 }
                 last
             }

@@ -144,7 +144,7 @@ impl Pool {
                 connection.target.state.observe_idle_close(idle, self.now());
             }
         }
-        tracing::debug!(upstream = %connection.target.name, rested = ?idle, "an idle connection fails its probe");
+        tracing::debug!(upstream = %connection.target.name, rested = ?idle, "an idle connection failed its probe");
         false
     }
 
@@ -221,7 +221,7 @@ impl Pool {
         match Box::pin(connection.become_anonymous(limit)).await {
             Ok(true) => Some(connection),
             Ok(false) => {
-                tracing::debug!(upstream = %connection.target.name, "the directory refuses an anonymous bind");
+                tracing::debug!(upstream = %connection.target.name, "the directory rejected an anonymous bind");
                 None
             }
             Err(error) => {

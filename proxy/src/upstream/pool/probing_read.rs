@@ -77,7 +77,7 @@ impl Pool {
         error: &ExchangeError,
     ) -> FailedProbe {
         let (target, now) = (connection.target.clone(), self.now());
-        tracing::debug!(upstream = %target.name, rested = ?idle_time, "an idle connection fails its probe");
+        tracing::debug!(upstream = %target.name, rested = ?idle_time, "an idle connection failed its probe");
         connection.address.note_broken_connection(now);
         self.close_idle_for(&target, PROBE_AFTER_IDLE);
         let is_silent = matches!(error, ExchangeError::Timeout(_));

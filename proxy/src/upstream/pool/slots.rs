@@ -70,7 +70,9 @@ impl Pool {
         let slots = &target.state.capacity.slots;
         let held = slots.record_refusal().then(|| HeldByClients { upstream: target.name.clone() })?;
         if target.state.capacity.refusal_log.is_due(self.now()) {
-            tracing::warn!("{held}: new clients can log in and do nothing else; raise upstreamPolicy.maxConnections");
+            tracing::warn!(
+                "{held}: new clients can log in, but their other requests fail; raise upstreamPolicy.maxConnections"
+            );
         }
         Some(held)
     }

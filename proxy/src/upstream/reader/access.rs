@@ -125,7 +125,7 @@ fn without_accounts(directory: &Directory, reader: &Grantee) -> Option<String> {
 
 fn masked(subtree: &str) -> String {
     format!(
-        "{}, so softLockout and `explain` go by the wrong policy; {}",
+        "{}, so softLockout and `explain` use the wrong policy; {}",
         UnprotectedReason::MaskedPolicy,
         local_policies::fix(subtree)
     )

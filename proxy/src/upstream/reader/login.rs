@@ -281,7 +281,11 @@ impl Reader {
         // Before anything is awaited, so that no other session tries the password meanwhile.
         let earlier = self.refused(login, &server, refusal, refusal.may_count().then_some(group));
         if earlier.is_none() {
-            tracing::warn!(upstream = %connection.target.name, code = result, "the directory refuses the reader account");
+            tracing::warn!(
+                upstream = %connection.target.name,
+                code = result,
+                "the directory rejected the proxy's service account"
+            );
         }
         if !refusal.may_count() {
             return Err(ReadError::CredentialsRefused(refusal));

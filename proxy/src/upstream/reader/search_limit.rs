@@ -26,7 +26,7 @@ pub enum SearchLimit {
     Unchecked,
     #[error("the directory ended the search at an administrative limit (result 11); its log may say which")]
     Administrative,
-    #[error("the directory refused to search so many entries (result {0}); {OPENDJ_LIMITS}")]
+    #[error("the directory rejected a search of so many entries (result {0}); {OPENDJ_LIMITS}")]
     TooManyEntries(u32),
     #[error("the directory ended the search at its time limit (result 3); {MAKE_INDEXES}")]
     Time,

@@ -69,7 +69,7 @@ impl Target {
         match after {
             _ if after == before => {}
             Some(diagnosis) => tracing::warn!(upstream, address, "other servers are preferred: {diagnosis}"),
-            None => tracing::info!(upstream, address, "upstream is no longer sick"),
+            None => tracing::info!(upstream, address, "upstream is no longer degraded"),
         }
         result
     }

@@ -213,8 +213,8 @@ fn count_in(membership: &Membership, server: &Target) {
         let threshold = resources.pool.routing.targets().policy.sharing_threshold();
         tracing::warn!(
             upstream = %server.name,
-            "clients begin to share connections, because they keep more than {threshold} or others wait; \
-             raise upstreamPolicy.maxConnections and sharing.aboveConnections if the server takes more"
+            "clients begin to share connections, because they hold more than {threshold} or other clients are waiting; \
+             raise upstreamPolicy.maxConnections and sharing.aboveConnections if the server can accept more"
         );
     }
 }

@@ -90,7 +90,7 @@ fn a_restart_while_the_name_server_is_silent_keeps_the_cached_answer() {
     assert!(!site.logs_in());
     site.server.set(State::Open);
     wait::until_true("a login", FOUND_WITHIN, || site.logs_in());
-    assert!(!site.proxy.log().contains("DNS fails"), "{}", site.proxy.log());
+    assert!(!site.proxy.log().contains("the DNS lookup failed"), "{}", site.proxy.log());
 }
 
 #[test]

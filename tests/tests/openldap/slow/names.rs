@@ -162,7 +162,7 @@ fn the_last_addresses_stay_in_use_while_dns_fails_but_not_once_the_name_is_gone(
         std::thread::sleep(Duration::from_secs(2));
         assert_eq!([(); 3].map(|()| log_in()), [0; 3]);
     }
-    assert!(proxy.log().contains("DNS fails, so the last addresses stay in use"), "{}", proxy.log());
+    assert!(proxy.log().contains("the DNS lookup failed, so the last known addresses stay in use"), "{}", proxy.log());
     names.remove(FULL);
     names.set_manner(Manner::Prompt);
     wait::until_true("a login to fail", PATIENCE, || log_in() == 52);
