@@ -79,7 +79,7 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
         Event::Flushed { flush: Flush { name, by }, at } => {
             let name = name.as_deref().unwrap_or("*");
             let target = json!({ "name": login_of(name), "id": name });
-            let message = "the proxies forgot the failed binds of this account";
+            let message = "the cached failures of this account were cleared";
             let mut value = change(milliseconds(*at), "failures-forgotten", target, message);
             if let Some(login) = &by.login {
                 value["bindproxy"] = json!({ "by": login });

@@ -94,16 +94,16 @@ impl<'a> Reporter<'a> {
 }
 
 pub(super) const SPRAYED: &str = "one password has failed for many accounts";
-pub(super) const SPRAY_HIT: &str = "a sprayed password was right for this account; change it";
+pub(super) const SPRAY_HIT: &str = "a sprayed password was correct for this account; change the password";
 
 pub(super) const SOURCE_STOPPED: &str = "source-stopped";
 
 /// Returns whether a stop holds for all sources, and the message that says so.
 pub(super) fn extent(news: &NewStop) -> (bool, &'static str) {
     match news.stop.sources {
-        StoppedSources::All => (true, "after too many guesses, every password of this account is refused"),
+        StoppedSources::All => (true, "after too many guesses, every password for this account is rejected"),
         StoppedSources::Guessing(_) => {
-            (false, "after too many guesses, every password of this account is refused from this source")
+            (false, "after too many guesses, every password for this account is rejected from this source")
         }
     }
 }
@@ -128,11 +128,11 @@ impl Shown {
         let (address, source_name) = reporter.place(attempted.source);
         let here = attempted.count > attempted.forwarded;
         let message = if attempted.held_back > 0 {
-            "held back to protect the account; the directory was not asked, and the password may be right"
+            "throttled to protect the account; the bind was not forwarded, and the password may be correct"
         } else if here {
-            "refused from memory; the directory was not asked"
+            "rejected by the proxy; the bind was not forwarded"
         } else {
-            "refused by the directory"
+            "rejected by the directory"
         };
         Self {
             start: moment(attempted.first),

@@ -98,7 +98,7 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             let Flush { name, by } = flush;
             let name = name.as_deref().unwrap_or("*");
             set(&mut value, "user", json!({ "name": login_of(name), "uid": name }));
-            set(&mut value, "message", json!("the proxies forgot the failed binds of this account"));
+            set(&mut value, "message", json!("the cached failures of this account were cleared"));
             if let Some(login) = &by.login {
                 set(&mut value, "actor", json!({ "user": { "name": login } }));
             }

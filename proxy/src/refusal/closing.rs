@@ -42,7 +42,7 @@ macro_rules! closings {
 
 closings! {
     Connections: Limit, Some((code::BUSY, "too many connections")),
-        "too many are connected; raise limits.maxConnections";
+        "too many clients are connected; raise limits.maxConnections";
     Descriptors: Limit, Some((code::BUSY, "too many connections")),
         "the limit of open files allows no more; raise it";
     ConnectionsPerClient: Limit, None,
@@ -53,36 +53,40 @@ closings! {
         "its address is not in proxyProtocol.trustedCIDRs; add the load balancer there, and give other clients a listener \
          without proxyProtocol";
     ProxyHeader: ProtocolError, None,
-        "it did not begin with the PROXY header of proxyProtocol.mode; make the load balancer and the listener agree";
+        "it did not begin with the PROXY header that proxyProtocol.mode requires; configure the load balancer and the \
+         listener to use the same version";
     UnexpectedProxyHeader: ProtocolError, Some((code::PROTOCOL_ERROR, "the message is not a valid LDAP request")),
-        "it sent a PROXY header, and the listener expects none; write proxyProtocol, or turn the header off";
+        "it sent a PROXY header, but the listener does not expect one; set proxyProtocol, or disable the header on the \
+         load balancer";
     TlsAtClearPort: ProtocolError, Some((code::PROTOCOL_ERROR, "the message is not a valid LDAP request")),
-        "it began with TLS, and the listener does not; let it use ldap:// with StartTLS, or a listener with tls: LDAPS";
+        "it began with TLS, but the listener does not use LDAPS; configure the client to use ldap:// with StartTLS, or \
+         a listener with tls: LDAPS";
     NoTls: TlsError, None,
-        "it did not begin with TLS; let it use ldaps://, or write proxyProtocol if a load balancer sends a PROXY header";
+        "it did not begin with TLS; configure the client to use ldaps://, or set proxyProtocol if a load balancer \
+         sends a PROXY header";
     OldTls: TlsError, None,
         "it has no TLS version or cipher suite in common with the proxy, which needs TLS 1.2 with ECDHE and AES-GCM or \
-         ChaCha20; update it, or put a TLS terminator for old devices in front";
+         ChaCha20; update the client, or put a TLS terminator for old devices in front of the proxy";
     ClientCertificate: TlsError, None,
-        "TLS handshake failed for the certificate of the client; see serverTLS.clientCertificate and clientCAFile";
+        "TLS handshake failed because of the client's certificate; see serverTLS.clientCertificate and clientCAFile";
     TlsRejected: TlsError, None,
-        "TLS handshake failed because the client ended it; most often it does not trust serverTLS, or expects another \
-         name; give it the certificate of the authority, and a host name that is in the proxy's certificate";
+        "TLS handshake failed because the client ended it; usually the client does not trust serverTLS, or expects \
+         another name; configure it with the CA certificate and a host name that is in the proxy's certificate";
     LeftAfterCertificate: Client, None,
-        "it hung up right after the TLS handshake; unless it is a health check, it does not trust serverTLS, or expects \
-         another name; give it the certificate of the authority, and a host name that is in the proxy's certificate";
+        "it hung up right after the TLS handshake; unless it is a health check, it does not trust serverTLS, or \
+         expects another name; configure it with the CA certificate and a host name that is in the proxy's certificate";
     TlsNotBegun: TlsError, None,
-        "TLS handshake failed because the client gave up before its first message; most often it cannot read its file of \
-         trusted certificates; check the path, and that the client's user may read the file";
+        "TLS handshake failed because the client gave up before its first message; usually the client cannot read its \
+         file of trusted certificates; check the path, and that the client's user may read the file";
     TlsUnanswered: TlsError, None,
-        "TLS handshake failed because the client left before the proxy had answered; raise the client's time limit, or \
+        "TLS handshake failed because the client left before the proxy had responded; raise the client's timeout, or \
          give the proxy more CPU";
     Tls: TlsError, None,
-        "TLS failed; check the client, and what is between it and the proxy";
+        "TLS failed; check the client and any device between it and the proxy";
     PipelinedAfterStartTls: ProtocolError, Some((code::PROTOCOL_ERROR, "requests pipelined after StartTLS")),
-        "it sent clear text behind StartTLS; it must wait for the answer";
+        "it sent cleartext after its StartTLS request; it must wait for the response";
     Malformed: ProtocolError, Some((code::PROTOCOL_ERROR, "the message is not a valid LDAP request")),
-        "it sent something that is no LDAP request; check that it has the right port";
+        "it sent something that is not an LDAP request; check that it uses the correct port";
     MessageTime: MessageTimeout, Some((code::PROTOCOL_ERROR, "the rest of a request did not arrive in time")),
         "a request took longer to arrive than limits.messageTimeoutSeconds allows";
     MessageBytes: ProtocolError, Some((code::PROTOCOL_ERROR, "the request is longer than this proxy accepts")),
@@ -91,36 +95,38 @@ closings! {
         Some((code::PROTOCOL_ERROR, "the request is too long for a client that has not bound")),
         "it sent a request of more than 256 KiB before it had logged in";
     Idle: Idle, None,
-        "it was idle for limits.idleTimeoutSeconds (if that is not set: for 900 s while connections were short)";
+        "it was idle for limits.idleTimeoutSeconds (or, if that is not set, for 900 s while connections were scarce)";
     Age: MaxAge, None,
         "its connection was older than limits.maxConnectionAgeSeconds";
     SaslStep: Idle, None,
-        "the next step of its SASL bind did not arrive within 10 s while connections were short";
+        "the next step of its SASL bind did not arrive within 10 s while connections were scarce";
     PagePause: Idle, None,
-        "it paused for 1 s between the pages of an anonymous search while connections were short; raise \
+        "it paused for 1 s between the pages of an anonymous search while connections were scarce; raise \
          upstreamPolicy.maxConnections";
     Backlog: UpstreamLost, None,
-        "it read too slowly from a connection that others needed; raise upstreamPolicy.sharing.maxBacklogBytes";
+        "it read too slowly from a connection that other clients needed; raise upstreamPolicy.sharing.maxBacklogBytes";
     NeedsOwnConnection: UpstreamLost, None,
-        "it shares connections, and a request needs one of its own; raise upstreamPolicy.maxConnections";
+        "it shares connections, but one of its requests needs a connection of its own; raise \
+         upstreamPolicy.maxConnections";
     RoomAgain: UpstreamLost, None,
-        "it had logged in while no connection to the directory was left for it; raise upstreamPolicy.maxConnections";
+        "it logged in while no connection to the directory was available for it; raise upstreamPolicy.maxConnections";
     LoginLost: UpstreamLost, None,
-        "its connection to the directory was lost; if the directory closes idle ones, lengthen that time";
+        "its connection to the directory was lost; if the directory closes idle connections, raise its idle timeout";
     DedicatedLost: UpstreamLost, None,
-        "its connection to the directory was lost, and upstreamPolicy.reuseConnections allows it no other";
+        "its connection to the directory was lost, and upstreamPolicy.reuseConnections does not allow it to use \
+         another";
     AnswerCutShort: UpstreamLost, None,
-        "the directory did not finish an answer; see its log";
+        "the directory did not finish a response; see the directory's log";
     ServerOutOfUse: UpstreamLost, None,
-        "its directory server is down or sick; `bindproxy status` says why";
+        "its directory server is down or degraded; `bindproxy status` shows why";
     ServerRemoved: UpstreamLost, None,
         "its directory server was removed or is no longer trusted; the client can reconnect to a current server";
     FailBack: UpstreamLost, None,
-        "a standby has refused its write, and a server with a better priority is back";
+        "a standby server rejected its write, and a server with a better priority is available again";
     RelayIdle: Idle, None,
         "it was idle for the idleTimeoutSeconds of its relay";
     NoRelayTarget: UpstreamLost, None,
-        "no target of its relay can be reached; `bindproxy status` says why";
+        "no target of its relay can be reached; `bindproxy status` shows why";
     RelayTargetLost: UpstreamLost, None,
         "the connection to the target of its relay broke; see the target's log";
 }

@@ -19,17 +19,19 @@ macro_rules! denials {
 }
 
 denials! {
-    HeldBack: "softLockout does not try a password whose account is close to a lock; `bindproxy explain` says what to do";
-    NoAccount: "no account has its name, and softLockout.unresolvedNames is Refuse; correct the name at the client, or \
-         directory.baseDNs";
-    Sprayed: "its password has failed for many accounts, and spraying.mode is Refuse; if it is right, `bindproxy flush` \
-         the name, and have the password changed";
-    Stopped: "too many passwords were tried for its account, and softLockout.extraGuesses has stopped its source; \
-         `bindproxy explain` says until when";
-    ApiAccess: "its client may not use the API; see admin.tokenFile";
-    PageAccess: "its client may not see the status page; see statusPage.login and statusPage.proxyLogin";
-    PageTls: "TLS failed; let the client use https:// with TLS 1.2 or later, and trust the certificate of serverTLS";
-    NotHttp: "it is not HTTP, or too long; check that the client has the right port and scheme";
+    HeldBack: "softLockout throttled the bind because the account is close to a lockout; `bindproxy explain` shows \
+         what to do";
+    NoAccount: "no account matches the bind name, and softLockout.unresolvedNames is Refuse; correct the name in the \
+         client, or correct directory.baseDNs";
+    Sprayed: "the password has failed for many accounts, and spraying.mode is Refuse; if the password is correct, run \
+         `bindproxy flush` with the name, and ask the user to change the password";
+    Stopped: "too many passwords were tried for the account, so softLockout.extraGuesses has blocked this source; \
+         `bindproxy explain` shows when the block ends";
+    ApiAccess: "the client is not allowed to use the API; see admin.tokenFile";
+    PageAccess: "the client is not allowed to view the status page; see statusPage.login and statusPage.proxyLogin";
+    PageTls: "TLS failed; configure the client to use https:// with TLS 1.2 or later, and to trust the certificate of \
+         serverTLS";
+    NotHttp: "it is not HTTP, or is too long; check that the client uses the correct port and scheme";
 }
 
 impl Denial {

@@ -19,45 +19,48 @@ macro_rules! refusals {
 
 refusals! {
     TlsRequired: CONFIDENTIALITY_REQUIRED, "TLS is required: start TLS before any other request",
-        "it came in clear text, and the listener has requireTLS; turn StartTLS on at the client";
+        "it was sent in cleartext, but the listener has requireTLS; enable StartTLS in the client";
     StartTlsNotOffered: PROTOCOL_ERROR, "StartTLS is not offered here",
-        "the listener does not offer StartTLS; write tls: StartTLS there";
+        "the listener does not offer StartTLS; set tls: StartTLS on the listener";
     TlsAlreadyStarted: OPERATIONS_ERROR, "TLS already started",
-        "StartTLS came within TLS; let the client use either ldaps:// or StartTLS";
+        "the client sent StartTLS on a TLS connection; configure it to use either ldaps:// or StartTLS";
     StartTlsTooEarly: OPERATIONS_ERROR, "StartTLS is not possible while operations are outstanding",
-        "StartTLS came before earlier requests were answered; the client must wait for them";
+        "the client sent StartTLS before its earlier requests were answered; it must wait for their responses";
     Unauthenticated: UNWILLING_TO_PERFORM, "unauthenticated bind (name without password) is not allowed",
-        "a bind had a name and no password, which cache.rejectUnauthenticated forbids; give the client its password";
+        "a bind had a name but no password, which cache.rejectUnauthenticated forbids; configure the client's password";
     External: AUTH_METHOD_NOT_SUPPORTED,
         "SASL EXTERNAL is not possible through this proxy: it would log the client in as the proxy",
-        "SASL EXTERNAL would log the client in as the proxy; give it a password, or let it reach the directory itself";
+        "SASL EXTERNAL would log the client in as the proxy; configure the client to use a password, or to connect \
+         directly to the directory";
     OwnIdentity: INSUFFICIENT_ACCESS_RIGHTS, "the proxy allows this request only after a login",
-        "the directory does not answer \"Who am I?\", so a client that has not logged in might act with the rights of the \
-         proxy's own certificate or socket; let the client log in, or write insecureAllowAnonymous: true at the upstream";
+        "the directory does not answer \"Who am I?\", so a client that has not logged in might act with the rights of \
+         the proxy's own certificate or socket; configure the client to log in, or set insecureAllowAnonymous: true on \
+         the upstream";
     LeadsBack: LOOP_DETECT, "the upstream of this proxy leads back to the proxy",
-        "it is a health check that has come back; write the address of the directory server itself as host";
+        "the proxy received its own health check; set host to the address of the directory server itself";
     NoServer: UNAVAILABLE, "no directory server can be reached",
-        "no directory server can be reached; `bindproxy status` says why";
+        "no directory server can be reached; `bindproxy status` shows why";
     ConnectionLost: UNAVAILABLE, "the connection to the directory was lost",
         "its connection to the directory was lost; see the directory's log";
     CanaryLoginFailed: UNAVAILABLE, "the directory server may lack your account; try again",
         "it was rejected by a server that may be empty or incomplete; run `bindproxy status` to see what that server lacks";
     TimedOut: UNAVAILABLE, "the directory did not answer in time",
-        "the directory did not answer within upstreamPolicy.requestTimeoutSeconds; raise that, or see the directory's log";
+        "the directory did not answer within upstreamPolicy.requestTimeoutSeconds; raise that timeout, or see the \
+         directory's log";
     AllInUse: BUSY, "all connections to the directory are in use",
         "all connections to the directory are in use; raise upstreamPolicy.maxConnections";
     HeldByClients: BUSY, "clients hold all connections to the directory",
-        "clients that stay hold all connections to the directory; raise upstreamPolicy.maxConnections";
+        "clients that stay connected hold all connections to the directory; raise upstreamPolicy.maxConnections";
     OwnerUnreachable: BUSY, "the cluster member that coordinates binds for this account cannot be reached; try again",
-        "the member that coordinates the binds of an account cannot be reached; check the network between the members";
-    FailuresUnknown: BUSY, "the directory does not tell how many failed binds the account has; try again",
-        "softLockout could not read an account in time; run `bindproxy check --connect`";
+        "the coordinating member for the account cannot be reached; check the network between the cluster members";
+    FailuresUnknown: BUSY, "the proxy cannot read the account's failure count; try again",
+        "softLockout could not read an account's state in time; run `bindproxy check --connect`";
     NeedsOwnConnection: BUSY, "the request needs a connection of its own; bind again",
         "a client cannot share: its request needs a connection of its own; raise upstreamPolicy.maxConnections";
     NoPagingPlace: BUSY, "other paged searches occupy all shared connections; raise upstreamPolicy.sharing.connections",
         "a client cannot share: other paged searches occupy all connections; raise upstreamPolicy.sharing.connections";
     OldCookie: UNWILLING_TO_PERFORM, "the paged results cookie is invalid or old",
-        "a client that shares connections sent a cookie that is not that of its last page; it must begin the search again";
+        "a client that shares connections sent a cookie other than that of its last page; it must restart the search";
     Backlog: BUSY, "the client reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes",
         "a client cannot share: it reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes";
 }

@@ -31,13 +31,13 @@ fn its_checks_are_not_logged_and_a_client_that_distrusts_the_certificate_is() {
     command.args(["-db", "-f"]).arg(files.write("haproxy.cfg", text));
     let _haproxy = Process::start("haproxy", &mut command, &files.join("log"));
     wait::until_true("100 checks", PATIENCE, || proxy.metric("bindproxy_connections_closed_total", &[]) >= 100.0);
-    assert!(!proxy.log().contains("certificate of the authority"), "{}", proxy.log());
+    assert!(!proxy.log().contains("configure it with the CA certificate"), "{}", proxy.log());
 
     let other_authority = slapd.ldaps().ca_file.unwrap();
     wait::until_true("a line about libldap", PATIENCE, || {
         let mut search = Command::new("ldapsearch");
         let (status, _) = process::outcome(search.args(["-xH", &front.url()]).env("LDAPTLS_CACERT", &other_authority));
         assert!(!status.success());
-        proxy.log().contains("certificate of the authority")
+        proxy.log().contains("configure it with the CA certificate")
     });
 }

@@ -62,11 +62,11 @@ fn each_cause_is_logged_once_with_the_address_and_the_remedy() {
     for words in [
         "it sent the header of mode V1",
         "add the load balancer there",
-        "write proxyProtocol, or turn the header off",
-        "check that it has the right port",
-        "let it use ldap:// with StartTLS",
-        "turn StartTLS on at the client",
-        "let it use ldaps://",
+        "set proxyProtocol, or disable the header",
+        "check that it uses the correct port",
+        "configure the client to use ldap:// with StartTLS",
+        "enable StartTLS in the client",
+        "configure the client to use ldaps://",
     ] {
         assert!(line(&proxy, words).contains("127.0.0.1"), "{words}");
     }
@@ -77,9 +77,9 @@ fn the_status_page_and_the_api_log_their_refusals_too() {
     let page = ports::free_address();
     let (_directory, proxy) = fixture_with(|c| c.section("statusPage", &format!("address: '{page}'")));
     for (url, words) in [
-        (format!("http://{page}/status"), "let the client use https://"),
-        (format!("https://{page}/status"), "may not see the status page"),
-        (format!("{}/api/v1/status", proxy.admin_url()), "may not use the API"),
+        (format!("http://{page}/status"), "configure the client to use https://"),
+        (format!("https://{page}/status"), "not allowed to view the status page"),
+        (format!("{}/api/v1/status", proxy.admin_url()), "not allowed to use the API"),
         (proxy.admin_url().replace("http:", "https:"), "it is not HTTP"),
     ] {
         let mut curl = Command::new("curl");

@@ -135,7 +135,7 @@ fn guesses_that_are_held_back_are_guesses_for_every_reader() {
     });
     assert_eq!(sum(&events, "/unmapped/held_back"), held_back);
     let last = events.last().unwrap();
-    assert!(last["message"].as_str().unwrap().starts_with("held back"), "{last}");
+    assert!(last["message"].as_str().unwrap().starts_with("throttled"), "{last}");
     assert_eq!(last["unmapped"]["decision"], "cache_rejected");
     assert!((GUESSES / 2..=GUESSES).contains(&last["unmapped"]["passwords"].as_u64().unwrap()), "{last}");
 
