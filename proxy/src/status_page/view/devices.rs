@@ -54,7 +54,7 @@ pub(super) fn card(origin: &Origin<'_>) -> Markup {
             h3 {
                 @if !is_persistent { "A login came " } @else if has_ended { "A device connected " } @else { "A device connects " }
                 @if device.source_name.is_some() { "through " } @else { "from " } (place(origin)) " "
-                @if has_ended && is_persistent { span.tag.good { "has ended" } }
+                @if has_ended && is_persistent { span.tag.good { "no longer active" } }
                 @else if let Some(habit) = habit.filter(|_| !has_ended) { span.tag.warn { (habit) } }
             }
             dl {
@@ -62,10 +62,10 @@ pub(super) fn card(origin: &Origin<'_>) -> Markup {
                     dt { @if device.is_application || earlier > 0 { "Last address" } @else { "Address" } }
                     dd { (device.source) @if earlier > 0 { small { "and " (counted(earlier, "earlier one")) } } }
                 }
-                div { dt { "First try" } dd { (ago(device.first_seen_seconds_ago)) } }
-                div { dt { "Last try" } dd { (ago(device.last_seen_seconds_ago)) } }
+                div { dt { "First attempt" } dd { (ago(device.first_seen_seconds_ago)) } }
+                div { dt { "Last attempt" } dd { (ago(device.last_seen_seconds_ago)) } }
                 div {
-                    dt { "Refused here" }
+                    dt { "Rejected by bindproxy" }
                     dd {
                         (counted(device.certainly_suppressed(), "time"))
                         @if device.held_back > 0 { small { (number(device.held_back)) " of them throttled" } }
@@ -100,7 +100,10 @@ pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: O
             } @else {
                 table {
                     thead {
-                        tr { th { "Person" } th { "Comes from" } th { "Since" } th { "Last try" } th.n { "Refused here" } }
+                        tr {
+                            th { "User" } th { "Source" } th { "Since" } th { "Last attempt" }
+                            th.n { "Rejected by bindproxy" }
+                        }
                     }
                     tbody { @for account in accounts.iter().take(shown) { (row(account)) } }
                 }
@@ -148,8 +151,8 @@ fn row(account: &Origin<'_>) -> Markup {
                 @if account.guesses() { span.tag.warn { (device.passwords) " different passwords" } }
             }
             td data-l="Since" { (ago(device.first_seen_seconds_ago)) }
-            td data-l="Last try" { (ago(device.last_seen_seconds_ago)) }
-            td.n data-l="Refused" { (number(device.certainly_suppressed())) }
+            td data-l="Last attempt" { (ago(device.last_seen_seconds_ago)) }
+            td.n data-l="Rejected" { (number(device.certainly_suppressed())) }
         }
     }
 }

@@ -43,7 +43,7 @@ pub(super) fn similar(title: &str, people: &[Person]) -> Markup {
 fn list(people: &[Person]) -> Markup {
     html! {
         table {
-            thead { tr { th { "Person" } th { "E-mail or name in the directory" } } }
+            thead { tr { th { "User" } th { "Email or name in the directory" } } }
             tbody {
                 @for person in people {
                     tr { td { (with_login(person)) } td { (shortened(person.mail.as_deref().unwrap_or(&person.dn))) } }

@@ -92,7 +92,7 @@ fn session(visitor: &Visitor, logins: Logins) -> Markup {
                 @match logins {
                     Logins::Work => { "Logins " b.good { "work" } }
                     Logins::MayFail => { "Logins " b.bad { "may fail" } }
-                    Logins::Fail => { b.bad { "No directory answers" } }
+                    Logins::Fail => { b.bad { "No directory is responding" } }
                 }
             }
             @if let Some(login) = &visitor.login { span { (login) } }

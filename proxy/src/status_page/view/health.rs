@@ -37,14 +37,14 @@ pub(in crate::status_page) fn logins(status: &StatusReport, spraying: Option<Spr
                     li {
                         span { "Spraying" }
                         span.soft { (words::counted(passwords, "password")) " tried for about " (words::counted(names, "name")) }
-                        span.tag.warn { "Seen" }
+                        span.tag.warn { "Detected" }
                     }
                 }
                 @if let Some(error) = &status.config_error {
                     li {
                         span { "Configuration" }
                         span.soft { "the latest one was rejected: " (error) }
-                        span.tag.warn { "Old" }
+                        span.tag.warn { "Outdated" }
                     }
                 }
                 @for warning in status.warnings.iter().chain(status.notes.iter().filter(|_| status.lockout.is_some_and(Safety::is_at_risk))) {
@@ -150,7 +150,7 @@ fn tag(safety: Safety) -> Markup {
     html! {
         @if safety.is_safe() { span.tag.good { "Safe" } }
         @else if safety.is_at_risk() || safety == Safety::Shadow { span.tag.bad { "Not safe" } }
-        @else { span.tag.warn { "Not known" } }
+        @else { span.tag.warn { "Unknown" } }
     }
 }
 
@@ -169,7 +169,7 @@ pub(in crate::status_page) fn arithmetic(pod: &PodStatus) -> Markup {
                  occasionally."
             }
             table {
-                thead { tr { th { "Directory" } th { "" } th { "Arithmetic" } } }
+                thead { tr { th { "Directory" } th { "" } th { "Explanation" } } }
                 tbody { @for upstream in &pod.upstreams { (arithmetic_of(upstream)) } }
             }
         }

@@ -25,7 +25,7 @@ pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Mar
             }
             @if people > 0 {
                 table {
-                    thead { tr { th { "Person" } th { "Why" } th { "Opens" } } }
+                    thead { tr { th { "User" } th { "Cause" } th { "Access returns" } } }
                     tbody {
                         @for account in stopped { (stopped_row(account)) }
                         @for account in accounts { (row(account)) }
@@ -33,7 +33,7 @@ pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Mar
                 }
             }
             @if let Some(error) = error {
-                p { "Not known: " (error) }
+                p { "Unknown: " (error) }
             } @else if people == 0 && !truncated {
                 p { "No one." }
             }
@@ -48,7 +48,9 @@ fn stopped_row(StoppedAccount { person, stop, sentence: _ }: &StoppedAccount) ->
         tr {
             td { (with_login(person)) }
             td { "Blocked after too many guesses" small { "Cannot log in " (stop.place()) } }
-            td data-l="Opens" { "in " (words::length(stop.remaining_seconds)) small { "or with a new password" } }
+            td data-l="Access returns" {
+                "in " (words::length(stop.remaining_seconds)) small { "or with a new password" }
+            }
         }
     }
 }
@@ -65,12 +67,12 @@ fn row(account: &LockedAccount) -> Markup {
                     small { "From " (place(device)) }
                 }
             }
-            td data-l="Opens" {
+            td data-l="Access returns" {
                 @match account.locked_for_seconds {
-                    _ if account.lock_end_unknown => "not known",
+                    _ if account.lock_end_unknown => "unknown",
                     Some(seconds) => { "in " (words::length(seconds)) small { "or by an administrator" } }
                     None if account.disabled || account.max_failures.is_some() => "by an administrator only",
-                    None => "not known",
+                    None => "unknown",
                 }
             }
         }

@@ -18,7 +18,7 @@ pub(super) fn details(explanation: &Explanation, now: Duration) -> Markup {
             @if !explanation.entries.is_empty() {
                 h3 { "Incorrect passwords" }
                 table {
-                    thead { tr { th { "Learned" } th { "Still refused" } th { "Answer" } th.n { "Used" } } }
+                    thead { tr { th { "Cached" } th { "Still rejected" } th { "Result" } th.n { "Used" } } }
                     tbody { @for entry in &explanation.entries { (row(entry)) } }
                 }
             }
@@ -34,8 +34,8 @@ pub(super) fn details(explanation: &Explanation, now: Duration) -> Markup {
 fn row(entry: &ExplainedEntry) -> Markup {
     html! {
         tr {
-            td data-l="Learned" { (words::ago(entry.age_seconds)) }
-            td data-l="Still refused" { (entry.still_refused()) }
+            td data-l="Cached" { (words::ago(entry.age_seconds)) }
+            td data-l="Still rejected" { (entry.still_refused()) }
             td { (entry.result_code) @if !entry.diagnostic.is_empty() { " " small { (entry.diagnostic) } } }
             td.n data-l="Used" { (words::counted(entry.hits, "time")) }
         }
@@ -50,7 +50,7 @@ fn directory_row(directory: &DirectoryReport, now: Duration) -> Markup {
             span.soft {
                 @if let Some(error) = error { (error) }
                 @if let Some(account) = account {
-                    @if account.failures_hidden { "failures not known" } @else {
+                    @if account.failures_hidden { "failure count unknown" } @else {
                         (words::counted(account.failures.into(), "failure")) " counted"
                     }
                     @if let Some(held_back) = account.held_back { ", " (held_back.in_words()) }
@@ -99,10 +99,10 @@ fn state(account: &AccountReport) -> Markup {
         @else if *locked { span.tag.bad { "Locked" } }
         @else if *account_expired { span.tag.bad { "Expired" } }
         @else if *must_change_password || *password_expired { span.tag.warn { "Password expired" } }
-        @else if *not_now { span.tag.warn { "Not at this time" } }
+        @else if *not_now { span.tag.warn { "Not allowed now" } }
         @else if stop.is_some() { span.tag.bad { "Blocked by bindproxy" } }
         @else if held_back.is_some() { span.tag.warn { "Unknown passwords throttled" } }
-        @else if unsure.is_some() || *lock_hidden { span.tag.warn { "Not known" } }
+        @else if unsure.is_some() || *lock_hidden { span.tag.warn { "Unknown" } }
         @else { span.tag.good { "Not locked" } }
     }
 }

@@ -260,6 +260,8 @@ fn five_questions_and_their_answers() {
         "The password was changed 3 days ago.",
         "<code>grep 'amoreau.*rip=' /var/log/dovecot.log</code>",
         "every 5 minutes",
+        "<dt>Rejected by bindproxy</dt><dd>921 times",
+        "<th>Access returns</th>",
         "Who else is locked out?",
         "Which other accounts receive old passwords or guesses?",
         "Are logins working?",
