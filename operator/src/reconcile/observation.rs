@@ -92,8 +92,8 @@ impl PodObservation {
         }
         let server = status.upstreams.first()?;
         Some(format!(
-            "held back, because only other pods reach a directory server. Correct the spec or the network, delete or \
-             evict this pod, or set spec.rollout.requireDirectory to false. {}: {}",
+            "kept unready, because only other pods reach a directory server. Correct the spec or the network, delete \
+             or evict this pod, or set spec.rollout.requireDirectory to false. {}: {}",
             server.name,
             in_terms_of_spec(server.message.as_deref().unwrap_or("it does not answer"))
         ))

@@ -54,7 +54,7 @@ fn a_wrong_ca_stops_at_the_first_pod_through_an_outage_an_eviction_and_scaling()
         let stalled = proxies.reason("Progressing", "False", "Stalled").message;
         let status = Helpdesk::of(namespace).asks(&["status"]);
         assert!(!status.done);
-        for part in ["corp-2: held back", "certificate", "evict", "requireDirectory"] {
+        for part in ["corp-2: kept unready", "certificate", "evict", "requireDirectory"] {
             assert!(stalled.contains(part) && status.output.contains(part), "{stalled}");
         }
         assert!(status.output.contains("1/1 directories"), "{}", status.output);

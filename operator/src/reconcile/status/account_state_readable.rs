@@ -36,10 +36,16 @@ pub fn judge(situation: &Situation<'_>) -> Judgement<Reason> {
     }
     let worst = worst(situation, |upstream| Some(upstream.accounts.as_ref()), severity);
     let (Some((place, access)), Some(directory)) = (worst, &situation.spec.directory) else {
-        return Judgement::unknown(Reason::NotAsked, "spec.directory is not set, so the pods read no accounts");
+        return Judgement::unknown(
+            Reason::NotAsked,
+            "spec.directory is not set, so account state tracking is disabled",
+        );
     };
     let Some(Access { reason, message }) = access else {
-        return Judgement::unknown(Reason::Pending, format!("{place}: not asked for accounts yet"));
+        return Judgement::unknown(
+            Reason::Pending,
+            format!("{place}: access to account state has not been checked yet"),
+        );
     };
     let (status, reason) = match reason {
         AccessReason::Readable => (Status::True, Reason::Readable),

@@ -60,7 +60,10 @@ fn of_sidecars(situation: &Situation<'_>, sidecars: &Sidecars) -> Judgement<Reas
     }
     let (ready, all) = (situation.ready().count(), situation.live().count());
     if all == 0 {
-        return Judgement::holds(Reason::NoPods, format!("no pod has this BindProxy's name as label {SIDECAR_LABEL}"));
+        return Judgement::holds(
+            Reason::NoPods,
+            format!("no pod has the label {SIDECAR_LABEL} with this BindProxy's name"),
+        );
     }
     let mut message = format!("{ready} of {all} sidecars are ready");
     for remark in situation.first_trouble().into_iter().chain(warnings(sidecars)) {

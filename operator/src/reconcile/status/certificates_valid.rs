@@ -35,7 +35,7 @@ pub fn judge(situation: &Situation<'_>) -> Judgement<Reason> {
         }
     }
     if warnings.is_empty() {
-        return Judgement::holds(Reason::Valid, "no certificate of the listeners or the members has expired");
+        return Judgement::holds(Reason::Valid, "no listener or cluster certificate has expired");
     }
     Judgement::fails(Reason::CertificateExpired, Vec::from_iter(warnings).join("; "))
 }

@@ -186,7 +186,10 @@ fn of_sidecars(situation: &Situation<'_>, sidecars: &Sidecars, hash: &str) -> Ju
         return Judgement::fails(Reason::Pending, message);
     }
     if has_unpublished_files(situation, sidecars) {
-        return Judgement::fails(Reason::Pending, "the spec names other Secrets or ConfigMaps than the sidecars mount");
+        return Judgement::fails(
+            Reason::Pending,
+            "the sidecars mount Secrets or ConfigMaps that differ from those in the spec",
+        );
     }
     let mut reasons: Vec<String> = situation
         .answers()

@@ -37,7 +37,7 @@ pub fn judge(situation: &Situation<'_>) -> Judgement<Reason> {
     let targets = targets(&reports);
     let failing: Vec<String> = targets.iter().filter_map(|(name, reports)| failure(name, reports)).collect();
     if failing.is_empty() {
-        return Judgement::holds(Reason::Healthy, "no target of a relay is known to be down");
+        return Judgement::holds(Reason::Healthy, "no relay target is known to be down");
     }
     let is_cut_off = |relay: &&RelayReport| relay.targets.iter().all(|target| !target.up);
     let reason = if reports.iter().any(is_cut_off) { Reason::AllDown } else { Reason::Degraded };

@@ -12,7 +12,7 @@ pub(super) fn outdated(sidecars: &Sidecars) -> Option<String> {
 }
 
 pub(super) fn other_files(sidecars: &Sidecars) -> Option<String> {
-    finding("pods mount other Secrets or ConfigMaps than the spec names", &sidecars.with_other_files)
+    finding("pods mount Secrets or ConfigMaps that differ from those in the spec", &sidecars.with_other_files)
 }
 
 /// These make no condition false, because the pods may work as their author intends. The plugin looks for the prefix.

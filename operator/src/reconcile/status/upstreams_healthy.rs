@@ -153,14 +153,16 @@ fn describe_upstream(situation: &Situation<'_>, entry: &UpstreamStatus, before: 
     let UpstreamStatus { name, healthy_pods, total_pods, reason, last_transition_time: _ } = entry;
     if *reason == UpstreamReason::HeldByClients {
         return format!(
-            "{name}: in {} of {total_pods} pods, logged-in clients hold every connection; others can log in, but their next \
-             request is answered busy (51); raise spec.upstreamPolicy.maxConnectionsPerPod",
+            "{name}: in {} of {total_pods} pods, logged-in clients hold every connection; other clients can log in, \
+             but their next request fails with busy (51); raise spec.upstreamPolicy.maxConnectionsPerPod",
             total_pods - healthy_pods
         );
     }
     let reports = reports_about(situation, name);
-    let extent =
-        format!("{healthy_pods} of {total_pods} pods {}", if reason.is_up() { "find it well" } else { "reach it" });
+    let extent = format!(
+        "{healthy_pods} of {total_pods} pods {}",
+        if reason.is_up() { "report it healthy" } else { "reach it" }
+    );
     let messages =
         reports.iter().filter(|report| report.reason == *reason).filter_map(|report| report.message.as_deref());
     let texts: Vec<String> = messages

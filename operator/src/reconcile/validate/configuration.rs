@@ -30,7 +30,7 @@ pub(super) fn render(
     let text = serde_saphyr::to_string(&brief).map_err(|error| unwritable(&error))?;
     let reviewed = config::review(&text).map_err(|problems| invalid(in_terms_of_spec(&problems.0).join("\n")))?;
     if reviewed.config != written {
-        return Err(unwritable(&"it means something else without its defaults"));
+        return Err(unwritable(&"omitting the defaults changes its meaning"));
     }
     let restart = serde_json::to_vec(&RestartOnly::of(&reviewed.config))
         .map_err(|error| invalid(format!("cannot hash the configuration: {error}")))?;

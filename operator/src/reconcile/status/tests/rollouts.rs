@@ -34,7 +34,7 @@ fn a_pod_that_is_held_back_stalls_the_rollout_once_its_checks_have_failed() {
     let held = rollout_with_held_back_pod(down("dc1", UpstreamReason::TLSVerifyFailed, "correct tls.caFile first"));
     check("held back", &held, "Progressing=False/Stalled Available=True/PodsReady Ready=False/ConfigPending");
     let shown = message(&held, ConditionType::Progressing);
-    for part in ["corp-2: held back", "evict", "requireDirectory", "dc1: correct tls.ca first"] {
+    for part in ["corp-2: kept unready", "evict", "requireDirectory", "dc1: correct tls.ca first"] {
         assert!(shown.contains(part), "{shown}");
     }
 

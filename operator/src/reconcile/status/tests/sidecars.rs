@@ -75,7 +75,7 @@ fn a_pod_with_other_files_is_pending_although_it_reports_the_hash() {
     let case = with_sidecars(2, |sidecars| sidecars.with_other_files = vec![to_update("corp-1")]);
     let case = case.with(|case| case.previous = with_sidecars(2, |_| ()).status());
     check("other files", &case, "Ready=False/ConfigPending ConfigApplied=False/Pending");
-    assert!(text(&case, "Ready").ends_with("than the spec names: for corp-1, restart it"));
+    assert!(text(&case, "Ready").ends_with("differ from those in the spec: for corp-1, restart it"));
 }
 
 #[test]

@@ -145,7 +145,7 @@ fn a_bad_rollout_stops(wiki: &Wiki<'_>, mistake: &str, correction: &str, cause: 
         proxies.reason("ConfigApplied", "False", "Rejected");
         wiki.shell(ROLLOUT);
         let stalled = proxies.reason("Progressing", "False", "Stalled").message;
-        assert!(stalled.contains("held back") && stalled.contains(cause), "{stalled}");
+        assert!(stalled.contains("kept unready") && stalled.contains(cause), "{stalled}");
         assert!(!wiki.namespace.kubectl(&["rollout", "status", "deployment/wiki", "--timeout=15s"]).done);
         assert_eq!(wiki.pods().iter().filter(|pod| pod.ready()).map(|pod| pod.name()).collect::<Vec<_>>(), working);
         wiki.shell(correction);

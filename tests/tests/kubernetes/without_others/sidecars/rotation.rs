@@ -46,7 +46,7 @@ fn rotate_and_remove(mut wiki: Wiki<'_>) {
         proxies.condition("Accepted", "True");
         assert_eq!(proxies.condition_now("Ready").unwrap().reason, "ConfigPending", "in the first status");
         let status = wiki.shell("! kubectl bindproxy status");
-        assert!(status.contains("Not ready") && status.contains("other Secrets or ConfigMaps"), "{status}");
+        assert!(status.contains("Not ready") && status.contains("Secrets or ConfigMaps that differ"), "{status}");
         wiki.follow_advice(&status);
         wiki.run("--timeout=10m");
         for pod in namespace.list::<Pod>().iter().filter(|pod| has_running_sidecar(pod)) {
