@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use bindproxy_status::condition_message::{has_pod_warning, pod_remarks, spec_warnings};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt as _;
 use kube::core::Object;
@@ -31,8 +32,17 @@ pub struct Status {
     ready_replicas: i32,
     /// The number of directory servers that all pods reach, and their total: `2/3`.
     upstream_summary: Option<String>,
+    peers: Option<Peers>,
     conditions: Vec<Condition>,
     sidecar: Option<Sidecar>,
+}
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Peers {
+    expected: i32,
+    /// The number of pods that the least-connected pod can see, including itself.
+    alive: i32,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -78,7 +88,7 @@ pub fn status(bind_proxies: &[(BindProxy, Option<String>)]) -> String {
     let mut text = String::new();
     for (one, week) in bind_proxies {
         let empty_status = Status::default();
-        let Status { replicas, ready_replicas, upstream_summary, conditions, sidecar: _ } =
+        let Status { replicas, ready_replicas, upstream_summary, conditions, peers: _, sidecar: _ } =
             one.status.as_ref().unwrap_or(&empty_status);
         let wanted = if one.spec.is_sidecar() { *replicas } else { one.spec.replicas };
         let state = if is_ready(one) { "Ready    " } else { "Not ready" };
@@ -120,16 +130,22 @@ fn is_problem(condition: &Condition) -> bool {
 
 /// `Available` stays true without one pod. Outside a rollout, nothing else says why that one is missing or held back.
 fn is_only_explanation(condition: &Condition, all: &[Condition]) -> bool {
-    let Some((_, why)) = condition.message.split_once("; ") else { return false };
+    let Some(why) = pod_remarks(&condition.message) else { return false };
     condition.type_ == "Available" && !all.iter().any(|other| is_problem(other) && other.message.contains(why))
 }
 
 /// Returns true if the condition is false only because a new pod, which serves already, has not found all others yet.
 /// `Ready` then repeats the message of `PeersConnected`.
 fn waits_for_new_pod(condition: &Condition, bind_proxy: &BindProxy) -> bool {
-    let mut all = bind_proxy.status.iter().flat_map(|status| &status.conditions);
+    let Some(status) = &bind_proxy.status else { return false };
+    let mut all = status.conditions.iter();
     let Some(peers) = all.find(|it| it.type_ == "PeersConnected" && it.reason == "Joining") else { return false };
-    peers.message.contains("is not connected to") && condition.message.ends_with(&peers.message)
+    let are_apart = match status.peers {
+        // While no pod is ready, the operator keeps the previous counts.
+        Some(Peers { expected, alive }) => expected == status.ready_replicas && alive < expected,
+        None => peers.message.contains("is not connected to"),
+    };
+    are_apart && condition.message.ends_with(&peers.message)
 }
 
 /// Describes each condition in a line, as `check` describes servers. The rows of docs/conditions.md have the
@@ -143,8 +159,8 @@ pub fn conditions(bind_proxy: &BindProxy) -> Conditions {
             ("Progressing", "False") if !is_problem(condition) => "ok  ",
             // Outdated sidecars keep working.
             ("Progressing", "False") if reason == "SidecarOutdated" => "WARN",
-            ("Accepted", "True") if message.starts_with("the spec is valid; ") => "WARN",
-            ("Available", "True") if message.contains("; warning: ") => "WARN",
+            ("Accepted", "True") if spec_warnings(message).is_some() => "WARN",
+            ("Available", "True") if has_pod_warning(message) => "WARN",
             (_, "True") => "ok  ",
             // Only a warning: accounts may still be locked out, but logins work.
             ("LockoutSafe", "False") => "WARN",
@@ -224,6 +240,17 @@ mod tests {
                 is_good,
                 "{reason} {message}"
             );
+        }
+    }
+
+    #[test]
+    fn the_counts_of_peers_decide_whether_joining_is_a_failure() {
+        for (ready, expected, alive, is_good) in [(3, 3, 2, true), (1, 1, 1, false), (0, 3, 2, false)] {
+            let status = json!({
+                "readyReplicas": ready, "peers": {"expected": expected, "alive": alive},
+                "conditions": [condition("PeersConnected", "False", "Joining", "any message")],
+            });
+            assert_eq!(conditions(&bind_proxy("corp", status)).is_good, is_good, "{ready} ready");
         }
     }
 

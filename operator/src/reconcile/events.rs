@@ -1,12 +1,12 @@
 //! Publishes an event when a condition of a BindProxy changes, and when its spec has warnings.
 
+use bindproxy_status::condition_message;
 use kube::Resource as _;
 use kube::runtime::events::{Event, EventType, Recorder};
 
 use crate::crd::{BindProxy, BindProxyStatus};
 use crate::reconcile::outcome::ConditionType;
 use crate::reconcile::refusal::is_namespace_terminating;
-use crate::reconcile::status::accepted;
 
 /// The API's limit for a note, in bytes.
 const MAX_NOTE_BYTES: usize = 1024;
@@ -60,7 +60,7 @@ fn spec_warning(previous: &BindProxyStatus, next: &BindProxyStatus) -> Option<Ev
 
 fn warnings_of(status: &BindProxyStatus) -> Option<(i64, &str)> {
     let condition = status.conditions.iter().find(|condition| condition.type_ == ConditionType::Accepted.as_str())?;
-    Some((condition.observed_generation?, accepted::warnings_in(&condition.message)?))
+    Some((condition.observed_generation?, condition_message::spec_warnings(&condition.message)?))
 }
 
 /// `Ready` gets no event, because it only repeats the message of another condition.

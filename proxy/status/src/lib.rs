@@ -3,6 +3,7 @@
 //! The path needs no token, so the answer contains no user names, client addresses or secrets.
 
 mod access;
+pub mod condition_message;
 mod relay;
 mod safety;
 mod state_file;

@@ -1,11 +1,10 @@
 //! `Accepted`: the spec is valid.
 
+use bindproxy_status::condition_message::{SEPARATOR, VALID_SPEC};
+
 use super::judgement::Judgement;
 use crate::reconcile::outcome::{Refusal, RefusalReason};
 use crate::reconcile::validated::ValidatedBindProxy;
-
-const VALID: &str = "the spec is valid";
-const SEPARATOR: &str = "; ";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
@@ -35,14 +34,9 @@ pub fn judge(validation: Result<&ValidatedBindProxy, &Refusal>) -> Judgement<Rea
         }
         Ok(validated) => {
             let warnings = validated.configuration.warnings.iter().chain(&validated.warnings);
-            let parts: Vec<&str> = [VALID].into_iter().chain(warnings.map(String::as_str)).collect();
+            let parts: Vec<&str> = [VALID_SPEC].into_iter().chain(warnings.map(String::as_str)).collect();
             Judgement::holds(Reason::Accepted, parts.join(SEPARATOR))
         }
         Err(refusal) => Judgement::fails(Reason::Refused(refusal.reason), refusal.message.clone()),
     }
-}
-
-/// Returns the warnings in the message of an accepted spec.
-pub fn warnings_in(message: &str) -> Option<&str> {
-    message.strip_prefix(VALID)?.strip_prefix(SEPARATOR)
 }

@@ -2,6 +2,8 @@
 //!
 //! With two or more replicas, one may be missing.
 
+use bindproxy_status::condition_message::SEPARATOR;
+
 use super::judgement::Judgement;
 use super::sidecars::{describe, warnings};
 use super::situation::Situation;
@@ -38,7 +40,7 @@ pub fn judge(situation: &Situation<'_>) -> Judgement<Reason> {
     let ready = situation.ready().count();
     let mut message = format!("{ready} of {wanted} pods are ready");
     if let Some(trouble) = situation.first_trouble() {
-        message = format!("{message}; {trouble}");
+        message = format!("{message}{SEPARATOR}{trouble}");
     }
     if ready >= 1.max(wanted - 1) {
         Judgement::holds(Reason::PodsReady, message)
@@ -67,7 +69,7 @@ fn of_sidecars(situation: &Situation<'_>, sidecars: &Sidecars) -> Judgement<Reas
     }
     let mut message = format!("{ready} of {all} sidecars are ready");
     for remark in situation.first_trouble().into_iter().chain(warnings(sidecars)) {
-        message = format!("{message}; {remark}");
+        message = format!("{message}{SEPARATOR}{remark}");
     }
     if ready > 0 {
         Judgement::holds(Reason::PodsReady, message)

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use bindproxy_status::condition_message::WARNING;
+
 use crate::reconcile::observation::{PodToUpdate, Sidecars};
 
 const MAX_NAMED_PODS: usize = 5;
@@ -17,9 +19,9 @@ pub(super) fn other_files(sidecars: &Sidecars) -> Option<String> {
 
 /// These make no condition false, because the pods may work as their author intends. The plugin looks for the prefix.
 pub(super) fn warnings(sidecars: &Sidecars) -> impl Iterator<Item = String> {
-    let late = "warning: an init container runs before the sidecar and cannot log in through it";
-    let exposed = "warning: hostNetwork exposes the sidecar's admin API to the node";
-    finding(late, &sidecars.starting_late).into_iter().chain(finding(exposed, &sidecars.on_host_network))
+    let late = format!("{WARNING}an init container runs before the sidecar and cannot log in through it");
+    let exposed = format!("{WARNING}hostNetwork exposes the sidecar's admin API to the node");
+    finding(&late, &sidecars.starting_late).into_iter().chain(finding(&exposed, &sidecars.on_host_network))
 }
 
 fn finding(problem: &str, pods: &[PodToUpdate]) -> Option<String> {

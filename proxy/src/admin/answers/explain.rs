@@ -122,13 +122,17 @@ impl Api {
             diagnosis = diagnosis.after_spray_refusal();
         }
         let has_no_account = account == Account::Missing && !merged.known_good;
-        let mut next = match account.stop() {
+        let next = match account.stop() {
             Some(stop) => describe_stop(stop),
-            None => self.describe_next_bind(&merged.entries, diagnosis.refusals, last_login, has_no_account),
+            None => {
+                let next = self.describe_next_bind(&merged.entries, diagnosis.refusals, last_login, has_no_account);
+                if !is_known && next.is_unrestricted {
+                    format!("nothing is known about this name: {}", next.description)
+                } else {
+                    next.description
+                }
+            }
         };
-        if !is_known && next.starts_with("every password is forwarded") {
-            next.insert_str(0, "nothing is known about this name: ");
-        }
         let explanation = concluded(Explanation { next, ..merged }, name, &diagnosis, &failures, &places);
         Ok(Explanation { person, bind_names: names, directories, ..search.added_to(explanation) })
     }
@@ -172,8 +176,8 @@ impl Api {
             merge_explain::last_login(&answers.views, right_password_at).map(|age| age.as_secs());
         // Without the name, the account cannot be read, and the soft lockout may be at work unseen.
         let holds_back_new = self.settings.load().config.soft_lockout.is_some();
-        merged.next =
-            self.describe_next_bind(&merged.entries, Refusals { holds_back_new, ..Refusals::default() }, None, false);
+        let refusals = Refusals { holds_back_new, ..Refusals::default() };
+        merged.next = self.describe_next_bind(&merged.entries, refusals, None, false).description;
         let (coverage, history) = (found.coverage, History::default());
         let failures = Failures { devices, remembered: remembered(&merged), last_login: None, coverage, history };
         let account = accounts::without_state(&self.directory_lookup(), Account::Nameless);

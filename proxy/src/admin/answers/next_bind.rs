@@ -31,6 +31,12 @@ impl Basis {
     }
 }
 
+pub(super) struct NextBind {
+    pub(super) description: String,
+    /// True if the proxy enforces its rules, and none of them would reject a password.
+    pub(super) is_unrestricted: bool,
+}
+
 /// The names of the listeners that forward every bind.
 pub(super) fn shadow_listeners(config: &Config) -> impl Iterator<Item = &str> {
     let in_shadow = config.listeners.iter().filter(|listener| listener.mode(&config.cache) == Some(CacheMode::Shadow));
@@ -128,14 +134,16 @@ impl Api {
         refusals: Refusals,
         last_login: Option<Duration>,
         has_no_account: bool,
-    ) -> String {
+    ) -> NextBind {
         if !self.is_enforcing() {
-            return "shadow mode forwards every password to the directory".to_owned();
+            let description = "shadow mode forwards every password to the directory".to_owned();
+            return NextBind { description, is_unrestricted: false };
         }
         let config = &self.settings.load().config;
         let refuses_name =
             config.soft_lockout.as_ref().is_some_and(|it| it.unresolved_names == UnresolvedNames::Refuse);
         let mut parts = refused(entries, refusals);
+        let mut is_unrestricted = false;
         if has_no_account && refuses_name {
             parts =
                 vec!["every password is rejected because the name has no account (unresolvedNames: Refuse)".to_owned()];
@@ -145,11 +153,12 @@ impl Api {
             if self.refuses_sprays(last_login) {
                 parts.push("a sprayed password is rejected as if it were incorrect".to_owned());
             }
-            let rest = if parts.is_empty() { "password" } else { "other password" };
+            is_unrestricted = parts.is_empty();
+            let rest = if is_unrestricted { "password" } else { "other password" };
             parts.push(format!("every {rest} is forwarded to the directory"));
         }
         parts.extend(shadow_listeners(config).map(|name| format!("{name} is in shadow mode and forwards all binds")));
-        parts.join("; ")
+        NextBind { description: parts.join("; "), is_unrestricted }
     }
 
     fn is_enforcing(&self) -> bool {
