@@ -30,6 +30,18 @@ impl<W> BindCache<W> {
         self.records.read().of_name(name).map(|(record_key, _)| record_key)
     }
 
+    /// Returns the records with a prevented lockout, which may be over. It locks the table for one record at a time, so
+    /// that binds do not wait for the whole scan.
+    pub fn records_with_prevented_lock(&self) -> Vec<(RecordKey, Arc<Record>)> {
+        let slots = self.records.read().slots();
+        let mut found = Vec::new();
+        for slot in 0..slots {
+            let records = self.records.read();
+            found.extend(records.record_at(slot).filter(|(_, record)| record.prevented_lock().is_some()).cloned());
+        }
+        found
+    }
+
     /// Adds an event to a record. Returns the effect for the other members, unless it was known.
     #[must_use = "effects must be published"]
     pub fn add_event(&self, record_key: RecordKey, kind: EventKind, at: Tick) -> Option<StoreEffect> {

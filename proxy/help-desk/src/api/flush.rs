@@ -2,6 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::explain::StoppedAccount;
+use super::stop::StopReport;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FlushRequest {
     /// The failed binds of one name, written as in a bind or as a short hash.
@@ -27,7 +30,29 @@ pub struct FlushReport {
     /// that answered knows.
     #[serde(default)]
     pub lasting: bool,
-    /// A message for the user if neither an account nor a remembered failure has exactly this name.
+    /// A message for the user if neither an account nor a cached failure has exactly this name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_match: Option<String>,
+    /// Missing if the configuration blocks no source, and in the responses of releases up to 0.8.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blocks: Option<FlushedBlocks>,
+}
+
+/// The effect of a flush on the blocks of the guess limit.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FlushedBlocks {
+    /// The blocks that the flush has ended, as they were before it.
+    pub ended: Vec<StopReport>,
+    /// The accounts that are still blocked, whichever name was flushed.
+    pub remaining: Vec<StoppedAccount>,
+    /// True if `remaining` may be incomplete.
+    pub more_may_remain: bool,
+}
+
+impl StopReport {
+    /// Says that a flush has ended this block.
+    pub fn ended_sentence(&self) -> String {
+        format!("Ended the block on logins {}. An attacker can now guess again.", self.place())
+    }
 }

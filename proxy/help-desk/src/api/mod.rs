@@ -25,7 +25,7 @@ pub use explain::{
     ExplainedEntry, Explanation, Finding, LockedAccount, LockedAccounts, NodeEntry, NodeExplanation, People,
     StoppedAccount, Unresolved,
 };
-pub use flush::{FlushReport, FlushRequest};
+pub use flush::{FlushReport, FlushRequest, FlushedBlocks};
 pub use mode::{Mode, ModeReport};
 pub(super) use offenders::FEW_PASSWORDS;
 pub use offenders::{Offender, Offenders, SourceKey};

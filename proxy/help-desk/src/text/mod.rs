@@ -2,15 +2,13 @@
 //!
 //! Names and messages come from clients and other servers, so they are escaped before they reach a terminal.
 
-use std::fmt::Write as _;
+use bindproxy_terminal::{lines, safe};
 
-use bindproxy_terminal::{lines, safe, whole};
-
-use crate::api::{FlushReport, ReloadReport};
-use crate::words::counted;
+use crate::api::ReloadReport;
 
 mod check;
 mod explanation;
+mod flush;
 mod layout;
 mod offenders;
 mod people;
@@ -21,7 +19,7 @@ mod status;
 
 pub use check::check;
 pub use explanation::explanation;
-use layout::{facts, list};
+pub use flush::flush;
 pub use offenders::offenders;
 pub use people::{locked, people};
 pub use report::{csv, report};
@@ -38,39 +36,6 @@ pub fn reload(ReloadReport { config_hash, rejection }: &ReloadReport) -> String 
     }
 }
 
-pub fn flush(report: &FlushReport) -> String {
-    let or_none = |names: &[String]| if names.is_empty() { "none".to_owned() } else { list(names) };
-    let names = report.names.iter().map(|name| ("name", safe(name)));
-    let mut text = match &report.no_match {
-        Some(sentence) => format!("{}\n\n", whole(sentence)),
-        None => facts(&names.collect::<Vec<_>>()),
-    };
-    text += &facts(&[
-        ("removed", counted(report.removed, "entry")),
-        ("acknowledged", or_none(&report.acknowledged)),
-        ("unreachable", or_none(&report.unreachable)),
-    ]);
-    if report.unreachable.is_empty() {
-        return text;
-    }
-    let missing = list(&report.unreachable);
-    let _ = if report.lasting {
-        writeln!(
-            text,
-            "\nNot flushed yet: {missing}. These members apply the flush as soon as they reconnect to another \
-             member, and start with an empty cache after a restart. Until then, they may still reject cached \
-             passwords."
-        )
-    } else {
-        writeln!(
-            text,
-            "\nNot flushed: {missing}. No member that answered knows a name with this short hash. Flush the full \
-             name instead: unreachable members then apply the flush as soon as they reconnect."
-        )
-    };
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use bindproxy_status::{MemberState, RelayReport, RelayTargetReport};
@@ -78,8 +43,9 @@ mod tests {
     use super::layout::age;
     use super::*;
     use crate::api::{
-        AccountReport, CacheReport, ClusterReport, DirectoryReport, ExplainedEntry, Explanation, MemberReport,
-        MemberStanding, NodeEntry, NodeExplanation, Offender, Offenders, Person, StatusReport, UpstreamReport,
+        AccountReport, CacheReport, ClusterReport, DirectoryReport, ExplainedEntry, Explanation, FlushReport,
+        MemberReport, MemberStanding, NodeEntry, NodeExplanation, Offender, Offenders, Person, StatusReport,
+        UpstreamReport,
     };
 
     #[test]

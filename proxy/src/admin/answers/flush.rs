@@ -51,47 +51,38 @@ impl Api {
             FlushRequest::All => None,
             FlushRequest::Name(raw) => Some(Pasted::new(raw)),
         };
-        let (mut names, mut no_match) = (Vec::new(), None);
-        let (query, flushed) = match &who {
-            None => (None, here(&self.shared, FlushScope::All)),
-            Some(who) => match who.short_hash() {
-                None => {
-                    let subject = self.subject(who).await?;
-                    no_match = no_match_message(who, &subject);
-                    // No account or failure has exactly this name. A partial match must not be flushed, because
-                    // `flush ali` may not mean Alice. But the name is flushed as it was written, because a member that
-                    // did not answer may have failures under it.
-                    names = if no_match.is_some() { self.literal_names(who) } else { subject.names };
-                    let mut flushed = Flushed { removed: 0, effects: Vec::new() };
-                    for name in &names {
-                        let Flushed { removed, effects } = here(&self.shared, FlushScope::Name(name.as_bytes()));
-                        flushed.removed += removed;
-                        flushed.effects.extend(effects);
-                    }
-                    (None, flushed)
+        let short_hash = who.as_ref().and_then(Pasted::short_hash);
+        let (names, no_match) = match &who {
+            Some(who) if short_hash.is_none() => self.names_to_flush(who).await?,
+            Some(_) | None => (Vec::new(), None),
+        };
+        let blocks_before = self.blocks_before_flush();
+        let (query, flushed) = match (&who, short_hash) {
+            (None, _) => (None, here(&self.shared, FlushScope::All)),
+            (Some(_), None) => {
+                let mut flushed = Flushed { removed: 0, effects: Vec::new() };
+                for name in &names {
+                    let Flushed { removed, effects } = here(&self.shared, FlushScope::Name(name.as_bytes()));
+                    flushed.removed += removed;
+                    flushed.effects.extend(effects);
                 }
-                Some(short) => {
-                    let flushed = here(&self.shared, FlushScope::Short(short.0));
-                    // The other members receive a flush as a purge of a full key. If this member does not know the key
-                    // of the short hash, it has nothing to send and asks the others, which may know it.
-                    let unknown = flushed.effects.is_empty();
-                    (unknown.then(|| Query::FlushShort { short: short.to_string() }), flushed)
-                }
-            },
+                (None, flushed)
+            }
+            (Some(_), Some(short)) => {
+                let flushed = here(&self.shared, FlushScope::Short(short.0));
+                // The other members receive a flush as a purge of a full key. If this member does not know the key of
+                // the short hash, it has nothing to send and asks the others, which may know it.
+                let unknown = flushed.effects.is_empty();
+                (unknown.then(|| Query::FlushShort { short: short.to_string() }), flushed)
+            }
         };
         self.note_flush(who.map(|who| names.first().cloned().unwrap_or(who.name)), by);
         let own = FlushShortReply { known: !flushed.effects.is_empty(), removed: flushed.removed as u64 };
-        let Answers { views, missing } = match query {
-            None => {
-                let gathered = self.peers.gather(None, PEER_FLUSH_TIMEOUT).await;
-                // Without a query, `gather` is a barrier: it waits until each member has processed the facts sent so
-                // far, which include this flush. Members send no counts then, so ours stand in for theirs.
-                let passed = gathered.answers.into_iter().map(|(node, _)| (node, own)).collect();
-                Answers { views: passed, missing: gathered.missing }.with_own(&self.node_name, own)
-            }
+        let (Answers { views, missing }, blocks) = match query {
+            None => tokio::join!(self.await_members(own), self.blocks_after_flush(blocks_before)),
             Some(query) => {
                 let gathered = self.peers.gather(Some(query::encoded(&query)), PEER_FLUSH_TIMEOUT).await;
-                Answers::of(gathered, &self.node_name, own)
+                (Answers::of(gathered, &self.node_name, own), self.blocks_after_flush(blocks_before).await)
             }
         };
         if !missing.is_empty() {
@@ -107,7 +98,26 @@ impl Api {
             lasting: views.iter().any(|(_, reply)| reply.known),
             acknowledged: views.into_iter().map(|(node, _)| node).collect(),
             unreachable: missing,
+            blocks,
         })
+    }
+
+    /// Also returns a message if no account or failure has exactly this name.
+    async fn names_to_flush(&self, who: &Pasted) -> Result<(Vec<String>, Option<String>), Unresolved> {
+        let subject = self.subject(who).await?;
+        let no_match = no_match_message(who, &subject);
+        // A partial match must not be flushed, because `flush ali` may not mean Alice. But the name is flushed as it was
+        // written, because a member that did not answer may have failures under it.
+        let names = if no_match.is_some() { self.literal_names(who) } else { subject.names };
+        Ok((names, no_match))
+    }
+
+    async fn await_members(&self, own: FlushShortReply) -> Answers<FlushShortReply> {
+        let gathered = self.peers.gather(None, PEER_FLUSH_TIMEOUT).await;
+        // Without a query, `gather` is a barrier: it waits until each member has processed the facts sent so far, which
+        // include this flush. Members send no counts then, so ours stand in for theirs.
+        let passed = gathered.answers.into_iter().map(|(node, _)| (node, own)).collect();
+        Answers { views: passed, missing: gathered.missing }.with_own(&self.node_name, own)
     }
 }
 
@@ -149,6 +159,6 @@ pub(super) fn here(shared: &Arc<Shared>, scope: FlushScope<'_>) -> Flushed {
         shared.gate.sprays().with(Sprays::forget_passwords);
     }
     let flushed = shared.gate.flush(scope);
-    tracing::info!(removed = flushed.removed, "failed binds flushed by the admin API");
+    tracing::info!(removed = flushed.removed, "cleared cached failures at an administrator's request");
     flushed
 }

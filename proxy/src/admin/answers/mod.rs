@@ -32,6 +32,7 @@ mod blocked;
 pub(crate) mod directory_lookup;
 mod explain;
 mod flush;
+mod flushed_blocks;
 mod full_tables;
 mod hints;
 mod merge_explain;

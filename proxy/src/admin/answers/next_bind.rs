@@ -161,7 +161,7 @@ impl Api {
         NextBind { description: parts.join("; "), is_unrestricted }
     }
 
-    fn is_enforcing(&self) -> bool {
+    pub(super) fn is_enforcing(&self) -> bool {
         let config = &self.settings.load().config;
         config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Enforce))
     }

@@ -23,7 +23,7 @@ impl Api {
     }
 
     /// Also returns whether there may be more.
-    async fn stopped_now(&self) -> (Vec<StoppedAccount>, bool) {
+    pub(super) async fn stopped_now(&self) -> (Vec<StoppedAccount>, bool) {
         let settings = self.settings.load_full();
         let Some(extra_guesses) = settings.config.soft_lockout.as_ref().and_then(|it| it.guess_limit()) else {
             return (Vec::new(), false);

@@ -110,7 +110,7 @@ pub(in crate::status_page) fn forget(name: &str, visitor: &Visitor) -> Markup {
 }
 
 pub(in crate::status_page) fn forgotten(name: &str, report: &FlushReport) -> Markup {
-    let FlushReport { names, acknowledged, unreachable, removed, lasting, no_match: _ } = report;
+    let FlushReport { names, acknowledged, unreachable, removed, lasting, no_match: _, blocks } = report;
     // The number of removed entries is a number of passwords only if there is one name, or at most one entry. One
     // password that was sent as `CORP\alice` and as `alice@corp.example` has two entries.
     let is_exact = names.len() < 2 || *removed < 2;
@@ -126,6 +126,9 @@ pub(in crate::status_page) fn forgotten(name: &str, report: &FlushReport) -> Mar
                     @if *lasting { "They clear the failures as soon as they reconnect." }
                     @else { "Repeat this with the full name." }
                 }
+            }
+            @for block in blocks.iter().flat_map(|blocks| &blocks.ended) {
+                p { (block.ended_sentence()) }
             }
             p { a href=(query("/status", name)) { "Back to the answer" } }
         }

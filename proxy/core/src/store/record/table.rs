@@ -86,10 +86,13 @@ impl Records {
     }
 
     /// A record keeps its slot, however the tables grow.
-    pub(in crate::store) fn at(&self, slot: u32) -> impl Iterator<Item = AccountFact> {
+    pub(in crate::store) fn record_at(&self, slot: u32) -> Option<&(RecordKey, Arc<Record>)> {
         let table = if slot.is_multiple_of(2) { &self.accounts } else { &self.names };
-        let record = table.slab.get(slot / 2).into_iter();
-        record.flat_map(|&(record_key, ref record)| {
+        table.slab.get(slot / 2)
+    }
+
+    pub(in crate::store) fn at(&self, slot: u32) -> impl Iterator<Item = AccountFact> {
+        self.record_at(slot).into_iter().flat_map(|&(record_key, ref record)| {
             record.events.iter().map(move |&event| AccountFact { record_key, event })
         })
     }

@@ -1,0 +1,95 @@
+//! Formats the result of a flush.
+
+use std::fmt::Write as _;
+
+use bindproxy_terminal::{safe, whole};
+
+use super::layout::{age, facts, list, table};
+use crate::api::{FlushReport, FlushedBlocks, StoppedAccount};
+use crate::words::counted;
+
+pub fn flush(report: &FlushReport) -> String {
+    let or_none = |names: &[String]| if names.is_empty() { "none".to_owned() } else { list(names) };
+    let names = report.names.iter().map(|name| ("name", safe(name)));
+    let mut text = match &report.no_match {
+        Some(sentence) => format!("{}\n\n", whole(sentence)),
+        None => facts(&names.collect::<Vec<_>>()),
+    };
+    text += &facts(&[
+        ("removed", counted(report.removed, "entry")),
+        ("acknowledged", or_none(&report.acknowledged)),
+        ("unreachable", or_none(&report.unreachable)),
+    ]);
+    if let Some(blocks) = &report.blocks {
+        text += &ended(blocks);
+        text += &remaining(blocks);
+    }
+    if report.unreachable.is_empty() {
+        return text;
+    }
+    let missing = list(&report.unreachable);
+    let _ = if report.lasting {
+        writeln!(
+            text,
+            "\nNot flushed yet: {missing}. These members apply the flush as soon as they reconnect to another \
+             member, and start with an empty cache after a restart. Until then, they may still reject cached \
+             passwords and block sources."
+        )
+    } else {
+        writeln!(
+            text,
+            "\nNot flushed: {missing}. No member that answered knows a name with this short hash. Flush the full \
+             name instead: unreachable members then apply the flush as soon as they reconnect."
+        )
+    };
+    text
+}
+
+fn ended(blocks: &FlushedBlocks) -> String {
+    let mut text = "\n".to_owned();
+    if blocks.ended.is_empty() {
+        text.push_str("This flush ended no block.\n");
+    }
+    for block in &blocks.ended {
+        let _ = writeln!(text, "{}", whole(&block.ended_sentence()));
+    }
+    text
+}
+
+fn remaining(blocks: &FlushedBlocks) -> String {
+    let FlushedBlocks { ended: _, remaining, more_may_remain } = blocks;
+    if remaining.is_empty() && !more_may_remain {
+        return "No block remains.\n".to_owned();
+    }
+    let mut text = String::new();
+    if !remaining.is_empty() {
+        let rows: Vec<_> = remaining.iter().map(row).collect();
+        let _ = writeln!(text, "These blocks remain:\n\n{}", table(["USER", "CANNOT LOG IN", ">ENDS IN"], &rows));
+    }
+    if *more_may_remain {
+        text.push_str("Blocks that are not listed here may remain. To check a user, run `bindproxy explain USER`.\n");
+    }
+    text + "To end a block, run `bindproxy flush USER`. `flush --all` does not end blocks.\n"
+}
+
+fn row(StoppedAccount { person, stop, sentence: _ }: &StoppedAccount) -> [String; 3] {
+    [safe(&person.login), whole(&stop.place()), age(stop.remaining_seconds)]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::{Person, StopReport, StoppedSource};
+
+    #[test]
+    fn the_names_of_blocked_users_and_sources_are_escaped() {
+        let evil = "x\u{1b}[2J".to_owned();
+        let source = StoppedSource { source_name: Some(evil.clone()), ..StoppedSource::default() };
+        let stop = StopReport { sources: vec![source], ..StopReport::default() };
+        let person = Person { login: evil, ..Person::default() };
+        let account = StoppedAccount { person, stop: stop.clone(), sentence: String::new() };
+        let blocks = FlushedBlocks { ended: vec![stop], remaining: vec![account], more_may_remain: false };
+        let text = flush(&FlushReport { blocks: Some(blocks), ..FlushReport::default() });
+        assert_eq!(text.matches("x\\u{1b}[2J").count(), 3, "{text}");
+    }
+}

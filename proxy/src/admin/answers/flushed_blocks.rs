@@ -1,0 +1,71 @@
+//! Finds out which blocks a flush has ended, and which remain.
+//!
+//! Every member has the records of all accounts, so this member's records decide. A flush therefore reports the blocks
+//! that it ended even if the directory is down, or the guesses came through another member.
+
+use std::time::Duration;
+
+use bindproxy_core::decision::judge::Stop;
+use bindproxy_core::store::record::{Record, RecordKey};
+use bindproxy_core::time::Tick;
+use bindproxy_help_desk::api::{FlushedBlocks, StopReport};
+
+use super::{Api, hints};
+
+/// Time limit for naming the users who remain blocked. It outlasts the wait for a member that does not answer.
+const NAMING_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The blocks that were in force just before a flush.
+pub(super) struct BlocksBefore {
+    extra_guesses: u32,
+    blocks: Vec<Block>,
+}
+
+struct Block {
+    account: RecordKey,
+    last_flush: Option<Tick>,
+    report: StopReport,
+}
+
+impl Api {
+    /// Returns `None` if the configuration blocks no source.
+    pub(super) fn blocks_before_flush(&self) -> Option<BlocksBefore> {
+        let soft_lockout = self.settings.load().config.soft_lockout.clone()?;
+        let extra_guesses = soft_lockout.guess_limit().filter(|_| self.is_enforcing())?;
+        let mut blocks = Vec::new();
+        for (account, record) in self.shared.gate.cache().records_with_prevented_lock() {
+            if let Some(report) = self.block_in(&record, extra_guesses) {
+                blocks.push(Block { account, last_flush: record.failures_forgotten_at(), report });
+            }
+        }
+        Some(BlocksBefore { extra_guesses, blocks })
+    }
+
+    pub(super) async fn blocks_after_flush(&self, before: Option<BlocksBefore>) -> Option<FlushedBlocks> {
+        let BlocksBefore { extra_guesses, blocks } = before?;
+        let mut result = FlushedBlocks::default();
+        let mut still_blocked = 0;
+        for Block { account, last_flush, mut report } in blocks {
+            let record = self.shared.gate.cache().record(account);
+            if self.block_in(&record, extra_guesses).is_some() {
+                still_blocked += 1;
+            } else if record.failures_forgotten_at() != last_flush {
+                hints::describe_stop(&mut report, &self.settings.load(), None, "");
+                // A hint needs the user's login, which the record does not have.
+                report.sources.iter_mut().for_each(|source| source.hint = None);
+                result.ended.push(report);
+            }
+        }
+        if still_blocked > 0 {
+            // Records hold no names, and after a restart no member may know the name of a blocked account.
+            let named = tokio::time::timeout(NAMING_TIMEOUT, self.stopped_now()).await;
+            result.remaining = named.map(|(accounts, _)| accounts).unwrap_or_default();
+            result.more_may_remain = result.remaining.len() < still_blocked;
+        }
+        Some(result)
+    }
+
+    fn block_in(&self, record: &Record, extra_guesses: u32) -> Option<StopReport> {
+        self.stop_report(Stop::without_read(record, extra_guesses, self.shared.gate.time().now())?)
+    }
+}
