@@ -101,6 +101,11 @@ impl ErrorAnswer {
         REFUSALS[self.refusal as usize].0
     }
 
+    /// Returns the cause with its fix, for the log.
+    pub fn cause(&self) -> &'static str {
+        REFUSALS[self.refusal as usize].2
+    }
+
     fn log(&self, Client { source, listener, now }: Client<'_>) {
         static THROTTLES: Throttles<{ REFUSALS.len() }> = Throttles::new();
         if THROTTLES.is_due(self.refusal as usize, now) {

@@ -1,5 +1,6 @@
 //! Processes the client's requests: answers them, forwards them, or leaves them to a [`SessionStep`].
 
+use bindproxy_core::decision::step::RefusalReason;
 use bindproxy_core::stats::Failed;
 use bindproxy_core::time::ProcessTick;
 
@@ -17,7 +18,7 @@ use crate::codec::extended::{self, ExtendedRequest};
 use crate::codec::frame::{self, FrameError, Peek};
 use crate::codec::{bind_request, element, endless, modify, oid, op, transaction};
 use crate::gate::PasswordChange;
-use crate::metrics::{BindDecision, BindResult, Operation, RequestResult, UpstreamResult};
+use crate::metrics::{Operation, RequestResult, UpstreamResult};
 use crate::net::proxy_protocol;
 use crate::refusal::{Closing, End, Refusal};
 
@@ -175,7 +176,8 @@ impl Session {
         op::response_to(peek.op)?;
         let answer = self.error_for(peek.message_id, peek.op, Refusal::TlsRequired);
         if peek.op == op::BIND_REQUEST {
-            BindReport::new(self).count(BindDecision::LocalRefusal, BindResult::Other);
+            let name = bind_request::parse(request, peek).map(|bind| bind.name).unwrap_or_default();
+            BindReport::new(self).forbidden(name, Refusal::TlsRequired);
         } else {
             self.worker.shared.metrics.request(Operation::from_tag(peek.op), RequestResult::Other);
         }
@@ -205,7 +207,7 @@ impl Session {
                 verdict.write_response_to(parsed.name, to_client, peek.message_id, parsed.asks_for_password_policy());
                 self.discard_record();
                 let failed = Failed::Here(password);
-                BindReport::new(self).suppressed(name, parsed.name, failed, BindDecision::CacheRejected, now);
+                BindReport::new(self).suppressed(name, parsed.name, failed, RefusalReason::StillWrong, now);
                 self.worker.shared.metrics.request_cached(began.elapsed());
                 Handled::Done
             }

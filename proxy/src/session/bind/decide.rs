@@ -21,7 +21,6 @@ use super::forward::Answer;
 use super::simple::SimpleBind;
 use crate::codec::code;
 use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Ticket, await_equal, await_slot};
-use crate::metrics::{BindDecision, BindResult};
 use crate::refusal::{ErrorAnswer, Refusal};
 use crate::upstream::health::address::Observation;
 use crate::upstream::reader::obstacle_in;
@@ -238,30 +237,31 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         simple.note_spray_evidence(exchange.session, flow.credential().name, flow.spray_evidence());
         exchange.report().refused(exchange.request, reason);
         let password = PasswordCounter::one(&flow.credential().digest);
-        let decision = match reason {
-            RefusalReason::StillWrong => BindDecision::CacheRejected,
-            RefusalReason::Sprayed => BindDecision::SprayRefused,
-            RefusalReason::NoAccount | RefusalReason::HeldBack { .. } => BindDecision::LockoutRefused,
+        match reason {
             RefusalReason::Stopped => {
                 if let Some(stop) = flow.new_stop() {
                     exchange.report().new_stop(exchange.request, stop);
                 }
                 return exchange.answer_stopped(verdict).await;
             }
-            RefusalReason::Coalesced if verdict.code() == code::INVALID_CREDENTIALS => BindDecision::Coalesced,
-            RefusalReason::Coalesced => {
+            RefusalReason::Coalesced if verdict.code() != code::INVALID_CREDENTIALS => {
                 exchange.session.become_anonymous();
                 exchange.write_verdict(verdict);
-                return exchange.report().count(BindDecision::Coalesced, BindResult::Other);
+                return exchange.report().coalesced(exchange.request.name());
             }
-        };
+            RefusalReason::StillWrong
+            | RefusalReason::Coalesced
+            | RefusalReason::HeldBack { .. }
+            | RefusalReason::NoAccount
+            | RefusalReason::Sprayed => {}
+        }
         let failed = match reason {
             _ if flow.was_held_back() => Failed::HeldBack(password),
             // The bind that it has waited for is counted with its password, and the directory may not have found that wrong.
             RefusalReason::Coalesced => Failed::Here(PasswordCounter::NONE),
             _ => Failed::Here(password),
         };
-        exchange.answer_locally(verdict, decision, failed).await;
+        exchange.answer_locally(verdict, reason, failed).await;
     }
 
     fn answer_error(&mut self, error: FlowError) {

@@ -15,6 +15,7 @@ mod simple;
 
 use std::sync::Arc;
 
+use bindproxy_core::decision::step::RefusalReason;
 use bindproxy_core::stats::Failed;
 use bindproxy_core::store::Verdict;
 use rand::RngExt;
@@ -28,7 +29,6 @@ use super::link::Login;
 use crate::access_log::record::Ending;
 use crate::codec::bind::Bind;
 use crate::codec::op;
-use crate::metrics::{BindDecision, BindResult};
 use crate::refusal::{ErrorAnswer, Refusal};
 use crate::upstream::select::affinity::NameHash;
 
@@ -52,7 +52,7 @@ impl<'a> BindExchange<'a> {
     pub(super) async fn run(&mut self, plan: BindPlan) {
         match plan {
             BindPlan::Answer { verdict, name: _, password } => {
-                self.answer_locally(&verdict, BindDecision::CacheRejected, Failed::Here(password)).await;
+                self.answer_locally(&verdict, RefusalReason::StillWrong, Failed::Here(password)).await;
             }
             BindPlan::Stopped(verdict) => Box::pin(self.answer_stopped(&verdict)).await,
             BindPlan::Decide(attempt, step) => FlowDriver::new(self, attempt).run(*step).await,
@@ -89,12 +89,12 @@ impl<'a> BindExchange<'a> {
     }
 
     /// Answers with a known verdict, after the configured delay. `failed` is for the report about devices.
-    async fn answer_locally(&mut self, verdict: &Arc<Verdict>, decision: BindDecision, failed: Failed) {
+    async fn answer_locally(&mut self, verdict: &Arc<Verdict>, reason: RefusalReason, failed: Failed) {
         self.write_refusal(verdict).await;
         self.session.discard_record();
         let (worker, name) = (&self.session.worker, self.request.name());
         let key = worker.shared.gate.cache().hasher().name_key(name);
-        self.report().suppressed(key, name, failed, decision, worker.now());
+        self.report().suppressed(key, name, failed, reason, worker.now());
     }
 
     async fn answer_stopped(&mut self, verdict: &Verdict) {
@@ -126,13 +126,14 @@ impl<'a> BindExchange<'a> {
     }
 
     fn answer_unavailable(&mut self, error: impl Into<ErrorAnswer>) {
-        self.answer_with_error(error);
-        self.report().count(BindDecision::Unavailable, BindResult::Error);
+        let error = error.into();
+        self.answer_with_error(error.clone());
+        self.report().unavailable(self.request.name(), &error);
     }
 
     fn refuse(&mut self, refusal: Refusal) {
         self.answer_with_error(refusal);
-        self.report().count(BindDecision::LocalRefusal, BindResult::Other);
+        self.report().forbidden(self.request.name(), refusal);
     }
 
     fn answer_with_error(&mut self, error: impl Into<ErrorAnswer>) {

@@ -6,6 +6,7 @@ use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::stats::{Device, Failed, PasswordCounter};
 use bindproxy_core::store::{Credential, NameKey, PolicyError, Verdict, VerdictClass};
 use bindproxy_core::time::ProcessTick;
+use tracing::level_filters::LevelFilter;
 
 use super::forward::Answer;
 use crate::codec::bind::{Bind, Method};
@@ -13,7 +14,7 @@ use crate::codec::code;
 use crate::gate::NewStop;
 use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
-use crate::refusal::Denial;
+use crate::refusal::{Denial, ErrorAnswer, Refusal};
 use crate::session::Session;
 use crate::upstream::reader::{is_about_account, obstacle_in};
 
@@ -31,28 +32,72 @@ impl<'a> BindReport<'a> {
     }
 
     /// Counts an answered bind. The metrics include it in the requests, so it must not be counted there again.
-    pub(in crate::session) fn count(self, decision: BindDecision, result: BindResult) {
+    ///
+    /// It is private, so that a bind that the proxy rejects can only be counted by [`Self::rejected`], which logs it.
+    fn count(self, decision: BindDecision, result: BindResult) {
         self.session.worker.shared.metrics.bind(decision, result);
         self.session.link.note_answered_bind();
     }
 
-    /// Counts a bind that was refused here, from the cache or by holding it back.
+    #[inline]
+    fn rejected(self, name: &[u8], decision: BindDecision, result: BindResult, reason: &'static str) {
+        self.count(decision, result);
+        if LevelFilter::current() >= LevelFilter::DEBUG {
+            self.log_rejection(name, decision, reason);
+        }
+    }
+
+    #[cold]
+    fn log_rejection(self, name: &[u8], decision: BindDecision, reason: &'static str) {
+        tracing::debug!(
+            name = (!name.is_empty()).then(|| tracing::field::display(self.logged_name(name))),
+            source = %self.session.source,
+            listener = %self.session.listener.name,
+            decision = decision.label(),
+            reason,
+            "bind rejected by the proxy"
+        );
+    }
+
+    /// Counts a bind that a rule of the proxy forbids.
+    pub(in crate::session) fn forbidden(self, name: &[u8], refusal: Refusal) {
+        self.rejected(name, BindDecision::LocalRefusal, BindResult::Other, ErrorAnswer::from(refusal).cause());
+    }
+
+    pub(super) fn unavailable(self, name: &[u8], error: &ErrorAnswer) {
+        self.rejected(name, BindDecision::Unavailable, BindResult::Error, error.cause());
+    }
+
+    /// Counts a bind that shares the result of an identical one, if that result is not `invalidCredentials`.
+    pub(super) fn coalesced(self, name: &[u8]) {
+        let (decision, reason) = described(RefusalReason::Coalesced);
+        self.rejected(name, decision, BindResult::Other, reason);
+    }
+
+    pub(super) fn sasl_step(self, result: BindResult) {
+        self.count(BindDecision::Sasl, result);
+    }
+
+    /// Counts a password that the proxy rejected as incorrect.
+    #[inline]
     pub(in crate::session) fn suppressed(
         self,
         key: NameKey,
         name: &[u8],
         failed: Failed,
-        decision: BindDecision,
+        reason: RefusalReason,
         now: ProcessTick,
     ) {
-        self.count(decision, BindResult::InvalidCredentials);
+        let (decision, reason) = described(reason);
+        self.rejected(name, decision, BindResult::InvalidCredentials, reason);
         self.session.worker.shared.metrics.lockout_attempt_prevented();
         self.failed(key, name, failed, now);
     }
 
     /// Counts a bind of a stopped source. Its password may be the right one, so it is no failure of a device.
     pub(in crate::session) fn stopped(self, name: &[u8]) {
-        self.count(BindDecision::SourceStopped, BindResult::InvalidCredentials);
+        let (decision, reason) = described(RefusalReason::Stopped);
+        self.rejected(name, decision, BindResult::InvalidCredentials, reason);
         self.session.worker.shared.gate.record_blocked(name, self.session.source, Obstacle::Stopped);
         Denial::Stopped.log(self.session.client_for_refusal(), || self.logged_name(name));
     }
@@ -65,7 +110,7 @@ impl<'a> BindReport<'a> {
             name = %self.logged_name(bind.name()),
             %source,
             seconds = at.until(stop.until).as_secs(),
-            "too many passwords were tried for an account, so all of them are refused from {stopped}, the right one too"
+            "too many passwords were tried for an account, so {stopped} is blocked for it, even with the correct password"
         );
         let listener = listener.name.to_string();
         worker.shared.gate.note_stop(NewStop {
@@ -153,7 +198,7 @@ impl<'a> BindReport<'a> {
                 name = %self.logged_name(bind.name()),
                 source = %self.session.source,
                 failures,
-                "new and stale passwords are held back, because more failures would lock the account"
+                "throttling unknown and stale passwords, because more failures would lock the account"
             );
         }
     }
@@ -183,6 +228,25 @@ impl<'a> BindReport<'a> {
         let worker = &self.session.worker;
         let key = worker.shared.gate.cache().hasher().name_key(name);
         LoggedName::new(name, key.short(), worker.with_settings(|it| it.config.logging.redact_names))
+    }
+}
+
+/// Returns the label for the metrics, and the reason for the log.
+#[inline]
+fn described(reason: RefusalReason) -> (BindDecision, &'static str) {
+    match reason {
+        RefusalReason::StillWrong => (BindDecision::CacheRejected, "the password is cached as incorrect"),
+        RefusalReason::Coalesced => (BindDecision::Coalesced, "an identical bind has just failed"),
+        RefusalReason::HeldBack { began_at: _ } => {
+            (BindDecision::LockoutRefused, "soft lockout throttled the password to prevent a lockout")
+        }
+        RefusalReason::NoAccount => {
+            (BindDecision::LockoutRefused, "no account has this name, and softLockout.unresolvedNames is Refuse")
+        }
+        RefusalReason::Sprayed => (BindDecision::SprayRefused, "the password is being sprayed across many accounts"),
+        RefusalReason::Stopped => {
+            (BindDecision::SourceStopped, "the source is blocked for this account after too many guesses")
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use super::BindExchange;
 use crate::access_log::record::Ending;
 use crate::codec::code;
 use crate::log_throttle::LogThrottle;
-use crate::metrics::{BindDecision, BindResult};
+use crate::metrics::BindResult;
 use crate::session::link::{Layer, Login};
 use crate::upstream::pool::CheckoutError;
 
@@ -35,7 +35,7 @@ impl BindExchange<'_> {
             return self.answer_unavailable(CheckoutError::from(held));
         }
         let outcome = if result == Some(code::SUCCESS) { BindResult::Success } else { BindResult::Other };
-        self.report().count(BindDecision::Sasl, outcome);
+        self.report().sasl_step(outcome);
         self.session.client.queue().extend_from_slice(&answer.message);
     }
 
