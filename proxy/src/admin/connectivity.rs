@@ -360,5 +360,9 @@ fn soft_lockout_findings(
         Ok(message) => finding("guesses", CheckResult::Good, message),
         Err(message) => finding("guesses", CheckResult::Warning, message),
     });
+    // Permanent lockouts are OpenLDAP's default, so this is no warning, not even in shadow mode.
+    if let Some(message) = directory.policy().and_then(|policy| guesses::long_block(&policy, settings)) {
+        findings.push(CheckFinding { result: CheckResult::Good, ..finding("blocks", CheckResult::Good, message) });
+    }
     findings
 }

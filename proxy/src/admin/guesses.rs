@@ -1,9 +1,15 @@
-//! Tells in `check --connect` how many guesses one account allows, with the soft lockout and without it.
+//! Tells in `check --connect` how many guesses one account allows, with soft lockout and without it, and how long a
+//! block lasts.
+
+use std::time::Duration;
 
 use bindproxy_core::account::{Lockout, LockoutPolicy, guess_rate};
-use bindproxy_help_desk::words::number;
+use bindproxy_help_desk::words::{counted, number};
 
 use crate::config::SoftLockout;
+
+const HOUR: u64 = 3600;
+const LONG_BLOCK: Duration = Duration::from_secs(2 * HOUR);
 
 /// `lockout` is the strictest policy of the directory, if one is known.
 ///
@@ -39,6 +45,21 @@ pub(super) fn allowed(lockout: Option<Lockout>, settings: &SoftLockout) -> Resul
     Ok(message)
 }
 
+/// Says how long a block lasts, if it can last for hours.
+pub(super) fn long_block(policy: &LockoutPolicy, settings: &SoftLockout) -> Option<String> {
+    let extra_guesses = settings.guess_limit()?;
+    let duration = policy.prevented_lock_time();
+    if duration < LONG_BLOCK {
+        return None;
+    }
+    Some(format!(
+        "after too many guesses, a user cannot log in through the attacked application for up to {}; to avoid such long \
+         blocks, shorten the directory's lockout duration, or raise softLockout.extraGuesses from {extra_guesses}, which \
+         also gives an attacker more guesses",
+        counted(duration.as_secs().div_ceil(HOUR), "hour")
+    ))
+}
+
 fn at_directory(policy: &LockoutPolicy) -> String {
     match guess_rate::at_directory(policy) {
         Some(in_a_day) => in_words(in_a_day),
@@ -57,9 +78,26 @@ fn in_words(in_a_day: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
+
+    #[test]
+    fn only_a_block_that_lasts_for_hours_is_mentioned() {
+        for (lockout, extra_guesses, expected) in [
+            (None, 40, Some("up to 24 hours;")),
+            (Some(7 * 24 * HOUR), 1000, Some("up to 24 hours;")),
+            (Some(2 * HOUR), 0, Some("up to 2 hours;")),
+            (Some(2 * HOUR + 1), 40, Some("up to 3 hours;")),
+            (Some(2 * HOUR - 1), 40, None),
+            (None, -1, None),
+        ] {
+            let policy = LockoutPolicy { max_failures: 5, window: None, lockout: lockout.map(Duration::from_secs) };
+            let said = long_block(&policy, &SoftLockout { extra_guesses, ..SoftLockout::default() });
+            match (&said, expected) {
+                (Some(message), Some(words)) => assert!(message.contains(words), "{message}"),
+                _ => assert_eq!(said.as_deref(), expected),
+            }
+        }
+    }
 
     #[test]
     fn both_numbers_are_given_and_no_limit_is_a_warning() {
