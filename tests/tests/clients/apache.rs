@@ -122,7 +122,7 @@ fn the_log_says_whether_apache_cannot_read_the_certificate_or_does_not_trust_it(
         let proxy = page.proxy(slapd);
         let front = if with_start_tls { proxy.start_tls() } else { proxy.ldaps() };
         for (authority, mode, remedy) in [
-            (slapd.ldaps().ca_file, 0o644, "give it the certificate of the authority"),
+            (slapd.ldaps().ca_file, 0o644, "configure it with the CA certificate"),
             (front.ca_file.clone(), 0o640, "that the client's user may read the file"),
         ] {
             let copy = files.join("ca.crt");
