@@ -17,6 +17,7 @@ mod controls;
 mod crowd;
 mod devices;
 mod elsewhere;
+mod emergency;
 #[path = "../every_directory/mod.rs"]
 mod every_directory;
 mod exempt;

@@ -1,0 +1,115 @@
+//! What `flush` and `check --connect` say about blocks.
+
+use std::process::Command;
+
+use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
+use bindproxy_tests::cluster::Cluster;
+use bindproxy_tests::guessing::{GUESSER, RIGHT, Site, WEBMAIL, assert_stopped, guess, login_from, start};
+use bindproxy_tests::proxy::{Proxy, binary};
+use bindproxy_tests::reading::ask;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::Settings;
+use bindproxy_tests::{process, releases, scrape};
+use serde_json::{Value, json};
+
+use super::GUESSES;
+use crate::every_directory::pasted_names::run;
+
+fn flush(proxy: &Proxy, request: &Value) -> Value {
+    let (status, body) = scrape::ask(proxy.admin_address(), "POST", "/api/v1/flush", request).unwrap();
+    assert_eq!(status, 200, "{body}");
+    serde_json::from_str(&body).unwrap()
+}
+
+#[test]
+fn a_flush_reports_only_the_block_that_it_ended() {
+    let site = Site::start(&Settings::default());
+    let proxy = start(&site.soft_lockout("").section("applications", WEBMAIL));
+    let front = proxy.endpoint();
+    let dave = site.add_known_account("dave", &front);
+    guess(&front, &dave, 0..GUESSES);
+
+    let blocks = &flush(&proxy, &json!({ "name": "dav" }))["blocks"];
+    assert_eq!((&blocks["ended"], &blocks["moreMayRemain"]), (&json!([]), &json!(false)));
+    assert_eq!(blocks["remaining"][0]["person"]["login"], "dave");
+    assert_stopped(&site.slapd, GUESSER, &front, &dave);
+
+    let output = run(&proxy, &["flush", "dave"]);
+    assert!(output.contains("Ended the block on logins through Webmail."), "{output}");
+    assert!(output.ends_with("No block remains.\n"), "{output}");
+    let output = run(&proxy, &["flush", "dave"]);
+    assert!(output.ends_with("This flush ended no block.\nNo block remains.\n"), "{output}");
+    assert_eq!(login_from(GUESSER, &front, &dave, RIGHT), SUCCESS);
+}
+
+#[test]
+fn a_flush_admits_to_a_block_whose_user_it_cannot_name() {
+    let mut site = Site::start(&Settings::default());
+    let files = Scratch::new("blocks");
+    let key = files.write("hash.key", "0123456789abcdef0123456789ABCDEF");
+    let cache = format!("keyFile: {}, stateFile: {}", key.display(), files.join("state").display());
+    let mut proxy = start(&site.soft_lockout("extraGuesses: 0").section("cache", &cache));
+    let dave = site.add_known_account("dave", &proxy.endpoint());
+    guess(&proxy.endpoint(), &dave, 0..GUESSES);
+
+    proxy.restart();
+    let output = run(&proxy, &["flush", "--all"]);
+    assert!(output.contains("Blocks that are not listed here may remain."), "{output}");
+    assert_stopped(&site.slapd, GUESSER, &proxy.endpoint(), &dave);
+
+    site.slapd.stop();
+    let blocks = &flush(&proxy, &json!({ "all": true }))["blocks"];
+    assert_eq!(blocks, &json!({ "ended": [], "remaining": [], "moreMayRemain": true }));
+    let blocks = &flush(&proxy, &json!({ "name": dave }))["blocks"];
+    assert_eq!((&blocks["ended"][0]["allSources"], &blocks["moreMayRemain"]), (&json!(true), &json!(false)));
+}
+
+#[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
+fn a_flush_reports_the_blocks_of_a_member_of_0_8_0() {
+    let site = Site::start(&Settings::default());
+    let files = Scratch::new("members");
+    let cluster = Cluster::new(files.path(), "corp", 2);
+    let [earlier, updated] = [(0, releases::since("cc9098f")[0].binary()), (1, binary())].map(|(number, program)| {
+        let member = cluster.member(number).with_seeds(&[cluster.address(0)]);
+        start(&site.soft_lockout("").member(&member, "").program(&program))
+    });
+    for member in [&earlier, &updated] {
+        member.wait_for_gauge("bindproxy_cluster_peers", &[("state", "alive")], 1.0);
+    }
+    let front = earlier.endpoint();
+    let [dave, erin] = ["dave", "erin"].map(|user| site.add_known_account(user, &front));
+    guess(&front, &dave, 0..GUESSES);
+    guess(&front, &erin, 0..GUESSES);
+
+    // Members acknowledge a flush only after all earlier gossip.
+    let output = run(&earlier, &["flush", "nobody"]);
+    assert!(output.contains("acknowledged") && !output.contains("block"), "{output}");
+
+    let (_, explained) = ask(&updated, &dave);
+    let blocks = &flush(&updated, &json!({ "name": explained["shortHash"] }))["blocks"];
+    assert_eq!(blocks["ended"].as_array().unwrap().len(), 1, "{blocks}");
+    assert_eq!(blocks["ended"][0]["sources"][0]["source"], GUESSER.to_string());
+    assert_eq!(blocks["remaining"].as_array().unwrap().len(), 1, "{blocks}");
+    assert_eq!(blocks["remaining"][0]["person"]["login"], "erin");
+    assert_eq!([&dave, &erin].map(|dn| login_from(GUESSER, &front, dn, RIGHT)), [SUCCESS, INVALID_CREDENTIALS]);
+}
+
+#[test]
+fn check_mentions_a_long_block_without_a_warning() {
+    let site = Site::start(&Settings::default());
+    let proxy = start(&site.soft_lockout(""));
+    let check = || process::run(Command::new(binary()).args(["check", "--connect", "--config"]).arg(proxy.file()));
+    let usual = check();
+    assert!(!usual.contains("blocks at"), "{usual}");
+
+    site.set_policy(&[("pwdLockoutDuration", "0")]);
+    let permanent = check();
+    assert_eq!(permanent.matches("WARN").count(), usual.matches("WARN").count(), "{permanent}");
+    let line = permanent.lines().find(|line| line.starts_with("ok    blocks at directory: "));
+    assert!(line.is_some_and(|it| it.contains("24 hours") && it.contains("extraGuesses from 40")), "{permanent}");
+
+    proxy.write(&site.soft_lockout("").section("cache", "mode: Shadow"));
+    let in_shadow = check();
+    assert!(in_shadow.contains("ok    blocks at directory: only without shadow mode: "), "{in_shadow}");
+}
