@@ -52,7 +52,7 @@ fn sixty_wrong_passwords_at_once_do_not_lock_the_account() {
     let [held_back, stopped] = ["lockout_refused", "source_stopped"]
         .map(|decision| reading.proxy.metric("bindproxy_binds_total", &[("decision", decision)]));
     assert!(held_back >= 40.0 && held_back + stopped >= (GUESSES * 2 - 10) as f64, "{held_back} and {stopped}");
-    assert!(reading.proxy.log().contains("are held back"));
+    assert!(reading.proxy.log().contains("throttling unknown and stale passwords"));
 }
 
 /// The proxy has never seen the right password, and guesses have used up the attempts.

@@ -21,28 +21,6 @@ fn the_procedures_work_with_the_files_of_init() {
     follow_all_after_init(&binary());
 }
 
-#[test]
-#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_procedures_work_with_the_files_of_init_of_0_8_0() {
-    follow_all_after_init(&releases::since("cc9098f")[0].binary());
-}
-
-#[test]
-fn the_procedures_work_with_each_example() {
-    let site = Site::start(&Settings::default());
-    let mut examples = vec!["cluster/base.yaml".to_owned(), "compose/config/bindproxy.yaml".to_owned()];
-    for entry in fs::read_dir(repository().join("deploy/examples")).unwrap() {
-        examples.extend(entry.unwrap().file_name().into_string().ok().filter(|name| name.ends_with(".yaml")));
-    }
-    assert!(examples.len() >= 9, "{examples:?}");
-    for (number, example) in examples.iter().enumerate() {
-        println!("{example}");
-        let host = Host::with_example(example, &site.slapd);
-        host.write(&host.text().replace("  mode: Shadow", "  mode: Enforce"));
-        follow_all(host, &site, &format!("user{number}"));
-    }
-}
-
 fn follow_all_after_init(program: &Path) {
     let site = Site::start(&Settings::default());
     follow_all(Host::after_init(program, &site.slapd), &site, "alice");
@@ -168,4 +146,31 @@ fn end_a_block(host: &Host, site: &Site) {
     assert_eq!(login_from(GUESSER, &front, &dave, RIGHT), SUCCESS);
 
     bypass(host, &site.slapd, &erin, RIGHT, SUCCESS);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
+    fn the_procedures_work_with_the_files_of_init_of_0_8_0() {
+        follow_all_after_init(&releases::since("cc9098f")[0].binary());
+    }
+
+    #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
+    fn the_procedures_work_with_each_example() {
+        let site = Site::start(&Settings::default());
+        let mut examples = vec!["cluster/base.yaml".to_owned(), "compose/config/bindproxy.yaml".to_owned()];
+        for entry in fs::read_dir(repository().join("deploy/examples")).unwrap() {
+            examples.extend(entry.unwrap().file_name().into_string().ok().filter(|name| name.ends_with(".yaml")));
+        }
+        assert!(examples.len() >= 9, "{examples:?}");
+        for (number, example) in examples.iter().enumerate() {
+            println!("{example}");
+            let host = Host::with_example(example, &site.slapd);
+            host.write(&host.text().replace("  mode: Shadow", "  mode: Enforce"));
+            follow_all(host, &site, &format!("user{number}"));
+        }
+    }
 }
