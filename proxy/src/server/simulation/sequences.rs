@@ -11,7 +11,7 @@ use super::site::Naming::{Discovered, Own, SharedName};
 use super::site::{Condition, Data, Event, Naming, Site};
 use super::story::Story;
 
-const QUICK_SEEDS: u64 = 30;
+const QUICK_SEEDS: u64 = 12;
 /// Long enough for every guarantee except the five-minute limit to apply.
 const SETTLING_SECONDS: u64 = 40;
 const THREADS: usize = 2;

@@ -197,6 +197,21 @@ fn a_server_that_was_silent_before_the_access_rules_changed_makes_no_other_look_
 }
 
 #[test]
+fn a_silent_server_does_not_delay_the_detection_of_an_empty_one_after_a_reload() {
+    let site = Site::of(&[Own; 3]).with_service_account().after(CloseToAnonymous(2));
+    simulate(site.after(Remove(0)).after(Becomes(0, Silent)), async |run| {
+        pass(20).await;
+        run.apply(Add(0));
+        while !run.is_applied() {
+            pass(1).await;
+        }
+        run.apply(Holds(2, Data::Partial));
+        pass(11).await;
+        assert!(run.members[0].address(2).unwrap().lacks_entries());
+    });
+}
+
+#[test]
 fn a_discovered_server_stays_down_when_its_upstream_is_renamed() {
     simulate(Site::of(&[Discovered; 2]), async |run| {
         run.apply(Becomes(0, Silent));

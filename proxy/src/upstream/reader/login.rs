@@ -109,8 +109,7 @@ impl Reader {
     }
 
     pub async fn log_in_for_check(&self, connection: &mut UpstreamConnection, limit: Duration) -> CheckLogin {
-        // The first survey waits for the other members, which may know that the password is wrong.
-        let Some(login) = self.login.as_ref().filter(|_| self.is_trial || !self.surveys.lock().is_empty()) else {
+        let Some(login) = self.login.as_ref().filter(|login| self.may_log_in_for_check(login)) else {
             return CheckLogin::Unknown;
         };
         let hides_missing = self.kind_of_any_server().is_some_and(Kind::hides_missing_accounts);
@@ -127,6 +126,13 @@ impl Reader {
             }
             Err(_) => CheckLogin::Unknown,
         }
+    }
+
+    /// The first survey waits for the other members, which may know that the password is incorrect. An accepted password
+    /// need not wait, or a silent server would delay the checks of the others after each reload.
+    fn may_log_in_for_check(&self, login: &ReaderAccount) -> bool {
+        let has_surveyed = !self.surveys.lock().is_empty();
+        self.is_trial || has_surveyed || login.attempts.lock().is_accepted()
     }
 
     pub(super) async fn log_in(
