@@ -130,7 +130,7 @@ impl Question<'_> {
     async fn ask_server(&self, target: &Arc<Target>, priority: u32) -> Result<(), Vec<Obstacle>> {
         let obstacle = match self.ask_anonymously(target).await {
             Ok(None) => {
-                self.trial.note_entries_at(target);
+                self.trial.note_entries_at(target, self.present.reader.as_deref());
                 return Ok(());
             }
             Ok(Some(view)) => Obstacle::ShowsNoEntries { priority, target: target.clone(), view },

@@ -8,7 +8,7 @@ use super::directory::{CORRECT, Logged, OLD};
 use super::run::{Run, pass, simulate};
 use super::site::Condition::{Busy, Refusing, Silent, Stalled, Up};
 use super::site::Event::{
-    Add, Becomes, ChangePassword, CloseToAnonymous, Holds, List, Omit, Remove, Rename, SavePassword,
+    Add, Becomes, ChangePassword, CloseToAnonymous, Holds, List, Omit, OpenToAnonymous, Remove, Rename, SavePassword,
 };
 use super::site::Naming::{Discovered, Own};
 use super::site::{BASE, Data, FIRST_USER, Site};
@@ -270,6 +270,26 @@ fn an_incorrect_password_fails_once_in_the_cluster_however_long_a_change_waits()
         pass(10).await;
         assert!(run.is_applied());
         assert_eq!(service_account_failures(run), 1);
+    });
+}
+
+#[test]
+fn a_rejected_password_is_not_tried_again_when_the_new_server_allows_anonymous_reads() {
+    simulate(Site { members: 1, ..before_move() }, async |run| {
+        run.apply(ChangePassword);
+        run.apply(Becomes(0, Refusing));
+        run.apply(Becomes(0, Up));
+        pass(20).await;
+        log_in(run, 0, 0).await;
+        assert_eq!(service_account_failures(run), 1);
+        run.apply(Add(1));
+        run.apply(Remove(0));
+        pass(10).await;
+        assert!(!run.is_applied());
+        run.apply(OpenToAnonymous(1));
+        pass(20).await;
+        assert!(run.is_applied());
+        assert_eq!(service_account_failures(run), 2);
     });
 }
 

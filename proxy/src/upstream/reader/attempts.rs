@@ -94,7 +94,11 @@ impl Attempts {
 
     /// Returns true if a server has accepted the password, and no rejection blocks it.
     pub(super) fn is_accepted(&self) -> bool {
-        self.is_known_good && !self.last.values().any(|(answer, _)| matches!(answer, Answer::MayHaveCounted(..)))
+        self.is_known_good && !self.is_rejected()
+    }
+
+    pub(super) fn is_rejected(&self) -> bool {
+        self.last.values().any(|(answer, _)| matches!(answer, Answer::MayHaveCounted(..)))
     }
 
     pub(super) fn locate(&mut self, server: &Arc<str>, location: &str) {
@@ -116,8 +120,10 @@ impl Attempts {
     }
 
     pub(super) fn permission(&mut self, server: &str, group: Group, now: ProcessTick) -> LoginPermission {
-        self.end_forgotten(group, now);
-        if let Some(refusal) = self.last.values().find_map(|(answer, _)| answer.counted_in(group)) {
+        self.end_forgotten(Group::Preferred, now);
+        self.end_forgotten(Group::Others, now);
+        let of_group = self.last.values().find_map(|(answer, _)| answer.counted_in(group));
+        if let Some(refusal) = of_group.or_else(|| self.rejection_by(server)) {
             return LoginPermission::Refused(refusal);
         }
         let is_recent = |at| now.since(at) < LEASE_BYPASS_WINDOW;
@@ -130,6 +136,14 @@ impl Attempts {
             }
             Some(_) | None => LoginPermission::WithLease,
         }
+    }
+
+    /// An edit of the server list can rename a server or move it to the other group. Neither is a reason to ask it again.
+    fn rejection_by(&self, server: &str) -> Option<Refusal> {
+        self.last.iter().find_map(|(other, (answer, _))| match answer {
+            Answer::MayHaveCounted(refusal, _) if address_of(other) == address_of(server) => Some(*refusal),
+            Answer::MayHaveCounted(..) | Answer::Accepted | Answer::Uncounted(_) | Answer::Ended(_) => None,
+        })
     }
 
     pub(super) fn note_slow_lease(&mut self, now: ProcessTick) {
@@ -275,6 +289,10 @@ impl Attempts {
     }
 }
 
+fn address_of(server: &str) -> &str {
+    server.split_once(ADDRESS_SEPARATOR).map_or(server, |(_, address)| address)
+}
+
 impl Answer {
     fn counted_in(self, group: Group) -> Option<Refusal> {
         match self {
@@ -394,6 +412,16 @@ mod tests {
         let permissions = [999_999, 1_000_000].map(|at| attempts.permission("b", Others, ProcessTick(at)));
         assert_eq!(permissions, [LoginPermission::Refused(wrong()), LoginPermission::WithLease]);
         assert_ne!(attempts.suffix("b", Others), first, "the members still remember the first attempt");
+    }
+
+    #[test]
+    fn a_server_that_rejected_the_password_is_not_asked_again_in_another_group_or_under_another_name() {
+        let mut attempts = Attempts::default();
+        attempts.refused(&"b 192.0.2.2:389".into(), wrong(), Some(Preferred), ProcessTick(0));
+        for server in ["b 192.0.2.2:389", "renamed 192.0.2.2:389"] {
+            assert_eq!(attempts.permission(server, Others, ProcessTick(1)), LoginPermission::Refused(wrong()));
+        }
+        assert_eq!(attempts.permission("c 192.0.2.3:389", Others, ProcessTick(1)), LoginPermission::WithLease);
     }
 
     fn accepted_at_old(moved_to: Option<ServerSet>) -> Attempts {

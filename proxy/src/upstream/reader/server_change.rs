@@ -116,11 +116,16 @@ impl Trial {
         }
     }
 
-    /// Notes that `target` now shows its entries. If it has rejected the password before, it was still empty then.
-    pub fn note_entries_at(&self, target: &Target) {
+    /// Notes that `target` now shows its entries. If it has rejected the password before, it was probably still empty
+    /// then, unless the `present` servers reject that password too.
+    pub fn note_entries_at(&self, target: &Target, present: Option<&Reader>) {
         let addresses = target.state.addresses.all();
         let places = addresses.iter().filter_map(|address| Some(address.socket?.to_string())).collect();
-        self.0.lock().take_if(|(_, account)| !account.attempts.lock().rejections_at(&places).is_empty());
+        let rejected = present.and_then(|it| it.login.as_ref()).filter(|it| it.attempts.lock().is_rejected());
+        self.0.lock().take_if(|(_, tried)| {
+            let is_incorrect = rejected.is_some_and(|it| it.account == tried.account);
+            !is_incorrect && !tried.attempts.lock().rejections_at(&places).is_empty()
+        });
     }
 
     pub fn end(&self) {
