@@ -52,6 +52,9 @@ adapt_guide() {
   done < <(sed -n '/^| In the guide |/,/^$/p' "$directory_page" | grep -F '`')
   substitute "$(grep '^lockoutPolicy:' "${guide_page:?}")" ''
   substitute "$(grep '^ok  *guesses at' "$guide_page")" "$(grep '^ok  *guesses at' "$directory_page")"
+  substitute "$(grep '^Exception: if saslauthd' "$guide_page")"$'\n' ''
+  local last='unless you enable softLockout.'
+  substitute "$last" "$last"$'\n'"$(grep -o 'With a pin, .* first\.' "$directory_page")"
   substitute example.org corp.example.com
   substitute ldap1 dc1
   substitute OpenLDAP 'Active Directory or Samba'
