@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 
+use bindproxy_tests::forwarder::Forwarder;
 use bindproxy_tests::front::{Front, Request, Script, Server};
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, PATIENT};
@@ -75,7 +76,8 @@ fn a_wrong_password_fails_twice_at_any_number_of_servers_with_one_counter() {
     for settings in [Settings::default(), closed] {
         let slapd = Slapd::start(&settings);
         let reader = slapd.add_user("reader", PASSWORD);
-        let reading = reading(&[0; 5].map(|priority| (slapd.endpoint(), priority)), "wrong");
+        let servers = [(); 5].map(|()| Forwarder::start(slapd.endpoint().socket_address()));
+        let reading = reading(&servers.each_ref().map(|server| (server.endpoint(), 0)), "wrong");
         (0..5).for_each(|upstream| wait_for_access(&reading, upstream, "CredentialsRefused"));
         assert!(!reading.access()["message"].as_str().unwrap().contains("no account has this name"));
         reading.guess(&Slapd::dn("nobody"), 10);
