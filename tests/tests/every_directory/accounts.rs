@@ -5,6 +5,7 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use super::setting;
+use super::settled::wait_for_survey;
 use crate::QUIRKS;
 
 #[test]
@@ -14,6 +15,7 @@ fn explain_agrees_with_the_directory() {
     (QUIRKS.let_read)(&reader);
     let reading = Reading::start(directory, &reader, "reader-password");
     let dn = directory.add_user("observed", "right");
+    wait_for_survey(&reading.proxy);
     let agrees = |locked: bool| {
         let failures = directory.failures(&dn);
         let said = reading.explain(&dn);

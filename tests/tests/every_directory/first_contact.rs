@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use bindproxy_tests::ldap::{Address, Endpoint};
-use bindproxy_tests::proxy::binary;
+use bindproxy_tests::proxy::{PATIENT, binary};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::{process, saved};
 
@@ -26,7 +26,7 @@ impl Contact {
         let text = format!(
             "listeners: [{{name: a, address: '127.0.0.1:0'}}]\n\
              upstreams: [{{name: dc, host: '{host}', port: {port}, tls: {{mode: LDAPS, caFile: ca, serverName: {name}}}}}]\n\
-             upstreamPolicy: {{connectTimeoutSeconds: 60}}\n\
+             upstreamPolicy: {{{PATIENT}}}\n\
              directory:\n  bindDN: '{reader}'\n  passwordFile: password\n"
         );
         Self { files, text }

@@ -8,7 +8,7 @@ use bindproxy_tests::reading::ask;
 use bindproxy_tests::request::Change;
 use bindproxy_tests::stale_device::login;
 
-use super::settled::start;
+use super::settled::{LONG_FIRST_TTL, start};
 
 /// Runs a command that has to exit with 0, and returns its output.
 pub(crate) fn run(proxy: &Proxy, arguments: &[&str]) -> String {
@@ -17,7 +17,7 @@ pub(crate) fn run(proxy: &Proxy, arguments: &[&str]) -> String {
 
 #[test]
 fn every_way_to_write_a_person_finds_her() {
-    let (directory, reading) = start(&[]);
+    let (directory, reading) = start(&[LONG_FIRST_TTL]);
     let dn = directory.add_user("zobrien", "right");
     let (name, mail): (&[u8], &[u8]) = ("Zoë O'Brien".as_bytes(), b"zoe@corp.example");
     directory.modify(&dn, &[(Change::Replace, "displayName", &[name]), (Change::Replace, "mail", &[mail])]);
@@ -53,7 +53,7 @@ fn every_way_to_write_a_person_finds_her() {
 
 #[test]
 fn a_part_of_a_name_flushes_nobody() {
-    let (directory, reading) = start(&[]);
+    let (directory, reading) = start(&[LONG_FIRST_TTL]);
     let (proxy, dn) = (&reading.proxy, directory.add_user("joannika", "right"));
     assert_eq!(login(&proxy.endpoint(), &dn, "old"), 49);
     let said = run(proxy, &["explain", "annika"]);
@@ -101,7 +101,7 @@ fn choice(output: &str) -> Vec<&str> {
 #[test]
 fn a_flush_of_several_people_lists_those_with_an_account_and_flushes_nobody() {
     // A failure that expired while the commands run would look as if it had been flushed.
-    let (directory, reading) = start(&[("cache", "firstTTLSeconds: 600")]);
+    let (directory, reading) = start(&[LONG_FIRST_TTL]);
     let proxy = &reading.proxy;
     let [odile, piet] = [("omarchand", "Odile Marchand"), ("pvroom", "Piet Vroom")].map(|(user, name)| {
         let (dn, mail) = (directory.add_user(user, "right"), format!("{user}@mail.example"));

@@ -9,6 +9,7 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use super::setting;
+use super::settled::LONG_FIRST_TTL;
 use crate::QUIRKS;
 
 #[test]
@@ -16,8 +17,8 @@ fn one_sentence_says_why_somebody_cannot_log_in() {
     let (directory, _) = setting();
     let reader = directory.add_user("people-reader", "reader-password");
     (QUIRKS.let_read)(&reader);
-    let sources = [("sources", "[{cidr: 127.0.0.0/8, name: Mail server, hint: 'grep {login} mail.log'}]")];
-    let reading = Reading::with(directory, &reader, "reader-password", &sources);
+    let sources = ("sources", "[{cidr: 127.0.0.0/8, name: Mail server, hint: 'grep {login} mail.log'}]");
+    let reading = Reading::with(directory, &reader, "reader-password", &[sources, LONG_FIRST_TTL]);
     let run = |arguments: &[&str]| {
         let (status, text) =
             process::outcome(Command::new(binary()).args(arguments).args(["--admin", &reading.proxy.admin_url()]));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use bindproxy_tests::proxy::PATIENT;
+use bindproxy_tests::proxy::{PATIENT, Proxy};
 use bindproxy_tests::reading::Reading;
 use bindproxy_tests::test_directory::TestDirectory;
 use bindproxy_tests::wait::{self, PATIENCE};
@@ -14,6 +14,9 @@ use crate::QUIRKS;
 /// Longer than the default of `checkSeconds`, and than a change of a password counts as fresh.
 pub(crate) const SETTLED: Duration = Duration::from_millis(3_200);
 pub(crate) const READER_PASSWORD: &str = "reader-password";
+/// For tests that rely on a cached failure of a new account. A failure just after a password was set is cached only for
+/// `firstTTLSeconds`, and a busy directory can outlast the default.
+pub(crate) const LONG_FIRST_TTL: (&str, &str) = ("cache", "firstTTLSeconds: 600");
 
 /// Each belongs to one test, and has the password `right` at first.
 const USERS: [&str; 17] = [
@@ -72,9 +75,13 @@ pub(crate) fn start(sections: &[(&str, &str)]) -> (&'static dyn TestDirectory, R
     let Settled { directory, reader, users: _ } = Settled::shared();
     let sections = [sections, &[("upstreamPolicy", PATIENT)]].concat();
     let reading = Reading::with(*directory, reader, READER_PASSWORD, &sections);
-    // Otherwise the first `explain` would have to survey a busy directory within its own three seconds.
-    wait::until_true("the survey", PATIENCE * 4, || reading.proxy.log().contains("the state of accounts can"));
+    wait_for_survey(&reading.proxy);
     (*directory, reading)
+}
+
+/// Without this wait, the first `explain` would have to survey a busy directory within its own three seconds.
+pub(crate) fn wait_for_survey(proxy: &Proxy) {
+    wait::until_true("the survey", PATIENCE * 4, || proxy.log().contains("the state of accounts can"));
 }
 
 pub(crate) fn reset(directory: &dyn TestDirectory, dn: &str, password: &str) {

@@ -10,7 +10,7 @@ use bindproxy_tests::stale_device::login;
 
 use crate::every_directory::first_contact::Contact;
 use crate::every_directory::first_sentence::{about_refused, lock_by_guesses, sentence, tells_obstacle};
-use crate::every_directory::settled::{SETTLED, start};
+use crate::every_directory::settled::{SETTLED, start, wait_for_survey};
 
 #[test]
 fn anonymous_clients_see_nothing() {
@@ -30,6 +30,7 @@ fn an_account_is_found_by_each_of_its_names() {
     let dn = samba.add_user_with("named", "right", &[("userPrincipalName", "n.amed@mail.example")]);
     assert_eq!(samba.endpoint().connect().bind(&dn, "wrong"), 49);
     let reading = Reading::start(samba, "name-reader@example.test", "reader-password");
+    wait_for_survey(&reading.proxy);
     for name in [dn.as_str(), "EXAMPLE\\named", "example\\NAMED", "named@example.test", "n.amed@mail.example"] {
         assert_eq!(reading.explain(name)["account"]["failures"], 1, "{name}");
     }

@@ -5,7 +5,7 @@ use std::process::Command;
 use bindproxy_tests::domain::Domain;
 use bindproxy_tests::front;
 use bindproxy_tests::process;
-use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::proxy::{Configuration, PATIENT};
 use bindproxy_tests::reading::{Reading, ask};
 use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD, DOMAIN, Samba};
 use bindproxy_tests::stale_device::login;
@@ -64,8 +64,10 @@ fn the_sum_at_the_pdc_emulator_is_known_under_all_names() {
     let samba = Samba::shared();
     let (dn, domain) = (add_user(samba, "summed"), Domain::around(samba));
     let [pdc, second, third] = domain.controllers();
-    let configuration =
-        Configuration::in_front_of(&second).upstream("third", &third, "").upstream("pdc", &pdc, "priority: 1");
+    let configuration = Configuration::in_front_of(&second)
+        .upstream("third", &third, "")
+        .upstream("pdc", &pdc, "priority: 1")
+        .section("upstreamPolicy", PATIENT);
     let reading = Reading::configured(configuration, ADMINISTRATOR, ADMINISTRATOR_PASSWORD);
     for name in [&dn, "EXAMPLE\\summed", "summed@example.test"] {
         assert_eq!(login(&reading.proxy.endpoint(), name, &format!("typo as {name}")), 49);

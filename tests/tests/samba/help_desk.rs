@@ -9,6 +9,7 @@ use bindproxy_tests::test_directory::TestDirectory as _;
 use bindproxy_tests::{front, ports, process};
 
 use crate::every_directory::pasted_names::run;
+use crate::every_directory::settled::{LONG_FIRST_TTL, wait_for_survey};
 
 #[test]
 fn one_password_under_three_names_is_one_person_with_one_password() {
@@ -16,7 +17,8 @@ fn one_password_under_three_names_is_one_person_with_one_password() {
     let dn = samba.add_user("three-names", "right");
     let address = ports::free_address();
     let page = format!("address: '{address}'");
-    let reading = Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &[("statusPage", &page)]);
+    let reading =
+        Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &[("statusPage", page.as_str()), LONG_FIRST_TTL]);
     let send = || {
         for name in [&dn, "EXAMPLE\\three-names", "three-names@example.test"] {
             assert_eq!(login(&reading.proxy.endpoint(), name, "stale"), 49);
@@ -47,6 +49,7 @@ fn a_current_lock_is_found_among_250_expired_ones() {
     past.iter().for_each(|dn| front::add(&mut admin, dn, &[("objectClass", "user")]));
     samba.write_all_past_the_rules(&past, "lockoutTime", "130000000000000000");
     let reading = Reading::start(&samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD);
+    wait_for_survey(&reading.proxy);
     assert_eq!(run(&reading.proxy, &["offenders", "--locked"]), "No user is locked out.\n");
     samba.lock(&samba.add_user("locked-now", "right"));
     let locked = run(&reading.proxy, &["offenders", "--locked"]);

@@ -8,6 +8,8 @@ use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD};
 use bindproxy_tests::spray::{hits, report};
 use bindproxy_tests::stale_device::login;
 
+use crate::every_directory::settled::wait_for_survey;
+
 #[test]
 fn a_sprayed_password_that_must_be_changed_is_a_hit() {
     let samba = crate::directory();
@@ -29,6 +31,7 @@ fn the_names_of_one_account_count_once() {
     let policy = "maxFailures: 3, windowSeconds: 60, lockoutSeconds: 0";
     let sections = [("spraying", "names: 3"), ("softLockout", ""), ("lockoutPolicy", policy)];
     let Reading { proxy, .. } = &Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &sections);
+    wait_for_survey(proxy);
     proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
     let [one, two, three] = ["one", "two", "three"].map(|user| samba.add_user(&format!("spelled-{user}"), "right"));
     for name in [&one, "spelled-one@example.test", &two, "spelled-two@example.test"] {
