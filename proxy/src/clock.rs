@@ -27,6 +27,11 @@ impl Clock {
         std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default()
     }
 
+    /// Returns the wall-clock time in the unit of a certificate's validity.
+    pub fn unix_seconds(&self) -> i64 {
+        i64::try_from(self.since_1970().as_secs()).unwrap_or(i64::MAX)
+    }
+
     /// Converts a precise point in time to a tick.
     pub fn tick_of(&self, Precise(instant): Precise) -> ProcessTick {
         ProcessTick(ORIGIN_OFFSET_MS).after(instant.duration_since(self.origin))

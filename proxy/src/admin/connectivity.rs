@@ -76,7 +76,7 @@ pub async fn check_connectivity(
             Err(error) => task_failed(&error),
         });
     }
-    let now = i64::try_from(dialer.clock.since_1970().as_secs()).unwrap_or(i64::MAX);
+    let now = dialer.clock.unix_seconds();
     findings.extend(settings.pins.iter().filter(|pin| pin.is_due_for_renewal(now)).map(expiring_pin));
     findings.extend(own_certificates::findings(settings, dialer.clock));
     findings.extend(cache_only::finding(&settings.config));

@@ -17,7 +17,7 @@ pub(super) fn expired(settings: &Settings, clock: Clock) -> Vec<String> {
 /// No probe knows under which name the clients connect, so the administrator gets the names to compare.
 pub(super) fn findings(settings: &Settings, clock: Clock) -> Vec<CheckFinding> {
     let mut findings = Vec::new();
-    let now = i64::try_from(clock.since_1970().as_secs()).unwrap_or(i64::MAX);
+    let now = clock.unix_seconds();
     for certificate in &settings.certificates {
         let about = match (&certificate.role, settings.server_names.as_slice()) {
             (CertificateRole::Server, []) => "certificate without a subjectAltName".to_owned(),

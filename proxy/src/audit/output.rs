@@ -150,7 +150,7 @@ impl Output {
             }
         };
         let (_, connection) = self.connection.insert((server.clone(), connection));
-        let now = i64::try_from(self.dialer.clock.since_1970().as_secs()).unwrap_or(i64::MAX);
+        let now = self.dialer.clock.unix_seconds();
         connection.write_all(&framed(lines, &rfc3339(now), &self.host)).await?;
         connection.flush().await?;
         Ok(())

@@ -141,7 +141,7 @@ impl Additions {
 }
 
 fn new_files(additions: &Additions) -> Result<Vec<NewFile>, ClusterError> {
-    let now_unix = i64::try_from(Clock::start().since_1970().as_secs()).unwrap_or(i64::MAX);
+    let now_unix = Clock::start().unix_seconds();
     let ClusterCertificates { authority, member } = ClusterCertificates::generate(&peer_uri(CLUSTER_NAME), now_unix)
         .map_err(|error| ClusterError::Failed(error.to_string()))?;
     let mut files = vec![

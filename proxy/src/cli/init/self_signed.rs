@@ -28,7 +28,7 @@ pub(super) fn host_names(values: &[String]) -> Result<Vec<String>, InitError> {
 }
 
 pub(super) fn generate(host_names: &[String]) -> Result<CertifiedKey, InitError> {
-    let now_unix = i64::try_from(Clock::start().since_1970().as_secs()).unwrap_or(i64::MAX);
+    let now_unix = Clock::start().unix_seconds();
     bindproxy_certificates::self_signed(host_names, now_unix)
         .map_err(|error| InitError::Failed(format!("--self-signed: {error}")))
 }

@@ -150,7 +150,7 @@ async fn verify_machines(
     if rejections.is_empty() {
         return Ok((verification, hides_root));
     }
-    let now = i64::try_from(dialer.clock.since_1970().as_secs()).unwrap_or(i64::MAX);
+    let now = dialer.clock.unix_seconds();
     let needs_pins = rejections.iter().any(|(it, _, fix)| fix.allows_pin() || tls::needs_pin(&it.certificate, now));
     let mut lines = Vec::new();
     for (machine, cause, _) in &rejections {
