@@ -57,6 +57,14 @@ enum Answer {
     Ended(Refusal),
 }
 
+/// An [`Answer::MayHaveCounted`], with the name that its server had then.
+struct Rejection {
+    server: Arc<str>,
+    refusal: Refusal,
+    groups: [bool; 2],
+    at: ProcessTick,
+}
+
 /// What the servers have answered to one password.
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
@@ -123,7 +131,7 @@ impl Attempts {
         self.end_forgotten(Group::Preferred, now);
         self.end_forgotten(Group::Others, now);
         let of_group = self.last.values().find_map(|(answer, _)| answer.counted_in(group));
-        if let Some(refusal) = of_group.or_else(|| self.rejection_by(server)) {
+        if let Some(refusal) = of_group.or_else(|| self.rejection_by(server).map(|rejection| rejection.refusal)) {
             return LoginPermission::Refused(refusal);
         }
         let is_recent = |at| now.since(at) < LEASE_BYPASS_WINDOW;
@@ -139,9 +147,11 @@ impl Attempts {
     }
 
     /// An edit of the server list can rename a server or move it to the other group. Neither is a reason to ask it again.
-    fn rejection_by(&self, server: &str) -> Option<Refusal> {
-        self.last.iter().find_map(|(other, (answer, _))| match answer {
-            Answer::MayHaveCounted(refusal, _) if address_of(other) == address_of(server) => Some(*refusal),
+    fn rejection_by(&self, server: &str) -> Option<Rejection> {
+        self.last.iter().find_map(|(other, &(answer, at))| match answer {
+            Answer::MayHaveCounted(refusal, groups) if address_of(other) == address_of(server) => {
+                Some(Rejection { server: Arc::clone(other), refusal, groups, at })
+            }
             Answer::MayHaveCounted(..) | Answer::Accepted | Answer::Uncounted(_) | Answer::Ended(_) => None,
         })
     }
@@ -203,12 +213,12 @@ impl Attempts {
     /// The server may have been an empty replica, and may be filled by now. So it gets another attempt when another
     /// server still accepts the password a minute later.
     pub(super) fn may_lack_account(&mut self, server: &str) -> bool {
-        let Some(&(Answer::MayHaveCounted(refusal, groups), at)) = self.last.get(server) else { return false };
+        let Some(Rejection { server, refusal, groups, at }) = self.rejection_by(server) else { return false };
         let is_right = |(answer, then): &(Answer, ProcessTick)| {
             matches!(answer, Answer::Accepted) && then.since(at) >= EMPTY_SERVER_RETRY_DELAY
         };
         if self.last.values().any(is_right) {
-            self.last.insert(server.into(), (Answer::Ended(refusal), at));
+            self.last.insert(server, (Answer::Ended(refusal), at));
             for (retries, was_used) in self.retries.iter_mut().zip(groups) {
                 *retries += u32::from(was_used);
             }
@@ -379,6 +389,16 @@ mod tests {
             attempts.permission("b", Others, ProcessTick(900_000))
         });
         assert_eq!(permissions, [LoginPermission::Refused(wrong()), LoginPermission::WithLease]);
+    }
+
+    #[test]
+    fn a_server_that_may_be_empty_is_asked_again_under_another_name() {
+        let mut attempts = Attempts::default();
+        attempts.refused(&"b 192.0.2.2:389".into(), wrong(), Some(Others), ProcessTick(0));
+        attempts.accepted(&"a 192.0.2.1:389".into(), ProcessTick(60_000));
+        let renamed = "renamed 192.0.2.2:389";
+        assert!(attempts.may_lack_account(renamed));
+        assert_eq!(attempts.permission(renamed, Others, ProcessTick(60_001)), LoginPermission::WithLease);
     }
 
     #[test]
