@@ -342,6 +342,12 @@ impl Targets {
         self.iter().flat_map(|target| target.state.addresses.complete(now)).collect()
     }
 
+    /// Returns true if `address` lacks entries, while another one has them and is at worst slow.
+    #[inline]
+    pub fn is_outranked(&self, address: &Address, now: impl FnOnce() -> ProcessTick) -> bool {
+        address.lacks_entries() && !self.complete_addresses(now()).is_empty()
+    }
+
     /// Tells the servers at which a suffix fails that a client binds with this name. Usually there is none, and then
     /// `now` is not called.
     #[inline]

@@ -12,6 +12,8 @@ use super::site::{Condition, Data, Event, Naming, Site};
 use super::story::Story;
 
 const QUICK_SEEDS: u64 = 12;
+/// Stories with a situation that only one in thousands has.
+const RARE_SEEDS: [u64; 2] = [20_270_103_201_533, 20_270_103_206_465];
 /// Long enough for every guarantee except the five-minute limit to apply.
 const SETTLING_SECONDS: u64 = 40;
 const THREADS: usize = 2;
@@ -145,10 +147,24 @@ fn weight(event: &Event) -> u32 {
     }
 }
 
+fn play_seeds(seeds: impl Iterator<Item = u64>) {
+    let stories = seeds.map(|seed| (format!("BINDPROXY_SIMULATION_SEED={seed}"), story_of(seed)));
+    play_all(&stories.collect::<Vec<_>>());
+}
+
 #[test]
 fn guarantees_hold_for_seeded_stories() {
     let first = number("SEED").or(number("FIRST")).unwrap_or(0);
     let count = number("SEED").map_or(number("SEEDS").unwrap_or(QUICK_SEEDS), |_| 1);
-    let stories = (first..first + count).map(|seed| (format!("BINDPROXY_SIMULATION_SEED={seed}"), story_of(seed)));
-    play_all(&stories.collect::<Vec<_>>());
+    play_seeds(first..first + count);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    #[ignore = "make test-slow"]
+    fn guarantees_hold_for_the_other_fixed_seeds() {
+        play_seeds((QUICK_SEEDS..30).chain(RARE_SEEDS));
+    }
 }

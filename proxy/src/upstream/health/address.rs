@@ -113,6 +113,7 @@ impl AddressHealth {
         (
             self.is_down(),
             self.lacks_entries(),
+            self.lacks_entries() && !self.may_have_users(),
             self.sickness().is_some(),
             self.has_recent_failure(),
             !is_preferred,

@@ -79,6 +79,7 @@ impl Pool {
             }
             let limit = standby_wait.map_or(timeouts.head_start, |wait| wait.min(timeouts.head_start));
             match tokio::time::timeout(limit, next_result(&mut running)).await {
+                Ok((server, Ok(connection))) if self.is_outranked(&connection) => skipped = Some(server),
                 Ok((_, Ok(connection))) => {
                     let overtaken = running.iter().filter(|other| other.is_overdue);
                     overtaken.for_each(|late| self.routing.record_overdue(&late.server.0, timeouts.head_start));
@@ -92,6 +93,13 @@ impl Pool {
                 }
             }
         }
+    }
+
+    /// The order of the servers is decided before a wait of up to several seconds, and does not know which address
+    /// will answer. So only the connection itself shows whether it leads to an empty server.
+    #[inline]
+    pub(super) fn is_outranked(&self, connection: &UpstreamConnection) -> bool {
+        self.routing.borrow_targets().is_outranked(&connection.address, || self.now())
     }
 
     /// Returns how much longer `next` must wait, if it is a standby and a server of the best priority may still answer.

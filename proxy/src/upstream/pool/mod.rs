@@ -206,13 +206,16 @@ impl Pool {
         tokio::time::timeout(limit, checkout).await.ok()?.ok().map(ExclusiveConnection::new)
     }
 
-    /// Checks out a connection to the server that has chosen the name of this bind as a canary, if there is one.
+    /// Checks out a connection to the server that has chosen the name of this bind as a canary, or to its last resort.
     pub async fn checkout_for_canary_login(&self, bind: &Bind) -> Option<Box<ExclusiveConnection>> {
         let timeouts =
             ConnectTimeouts::of(self.routing.targets().policy.connect_timeout_seconds.duration(), self.now());
-        let target = self.routing.begin_canary_login(bind)?;
+        let chosen = self.routing.begin_canary_login(bind);
+        let is_chosen = chosen.is_some();
+        let target = chosen.or_else(|| self.routing.last_resort(bind))?;
         let checked_out = self.checkout_with_slot(&target, Need::SimpleBind(None), SLOT_RETURN_WAIT, timeouts).await;
-        checked_out.ok().map(ExclusiveConnection::new)
+        // A last resort with several addresses may have one that is certainly empty.
+        checked_out.ok().filter(|it| is_chosen || it.address.health().may_have_users()).map(ExclusiveConnection::new)
     }
 
     /// Returns the times for a connection attempt. It times out only after the whole wait, even if its caller is in a
@@ -258,7 +261,9 @@ impl Pool {
                 // connection, but many only want to check a password, and they must not fail because others stay
                 // connected.
                 for target in &full {
-                    if let Ok(connection) = self.checkout_at(target, need, None, Duration::ZERO, timeouts).await {
+                    if let Ok(connection) = self.checkout_at(target, need, None, Duration::ZERO, timeouts).await
+                        && !self.is_outranked(&connection)
+                    {
                         return Ok(connection);
                     }
                 }
@@ -271,6 +276,8 @@ impl Pool {
                 }
             }
         };
+        let checked_out =
+            checked_out.and_then(|it| if self.is_outranked(&it) { Err(Failure::Unreachable) } else { Ok(it) });
         checked_out.map_err(|failure| match failure {
             Failure::Full => {
                 self.metrics.pool_queue().timeouts.inc();

@@ -35,13 +35,12 @@ impl Routing {
         self.targets.borrow().iter().any(|target| target.state.only_lacks_entries())
     }
 
-    /// Returns the server that this bind tests as a canary, if there is one.
+    /// Returns the server that has chosen this bind as a canary, if there is one.
     pub(in crate::upstream) fn begin_canary_login(&self, bind: &Bind) -> Option<Arc<Target>> {
         let targets = self.targets();
         let name = NameHash::of(bind.name());
         let mut suspects = targets.iter().filter(|it| bind.method() == Method::Password && it.state.may_hide_entries());
-        let chosen = suspects.find(|target| target.state.change_health(|it| it.canary_logins.begin(name)));
-        chosen.cloned().or_else(|| self.last_resort(bind))
+        suspects.find(|target| target.state.change_health(|it| it.canary_logins.begin(name))).cloned()
     }
 
     /// Returns a server that only looks empty, if this bind would fail at all others anyway. Otherwise, a primary that

@@ -59,7 +59,7 @@ impl Routing {
     /// has. `name` is set if the strategy ties the bind to one server.
     pub fn is_right_server(&self, own: &ExclusiveConnection, name: Option<NameHash>) -> bool {
         let (targets, attached) = (self.targets.borrow(), own.target());
-        if own.address().lacks_entries() && !targets.complete_addresses(self.now()).is_empty() {
+        if targets.is_outranked(own.address(), || self.now()) {
             return false;
         }
         let Some(name) = name else { return targets.has_server_of(attached) && !self.has_better_than(own) };
