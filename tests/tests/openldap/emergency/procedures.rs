@@ -159,6 +159,23 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
+    fn the_bypass_works_with_any_layout_of_an_explicit_mode() {
+        let site = Site::start(&Settings::default());
+        let section = regex::Regex::new(r"(?m)^cache:\n( .*\n)+").unwrap();
+        let layouts = ["cache: {mode: Enforce}\n", "cache:\n    mode: Enforce\n    ttlSeconds: 900\n"];
+        for (number, layout) in layouts.into_iter().enumerate() {
+            let mut host = Host::after_init(&binary(), &site.slapd);
+            host.write(&section.replace(&host.text(), layout));
+            assert!(host.text().contains(layout));
+            start(&mut host);
+            let dn = site.add_account(&format!("user{number}"));
+            assert_eq!(login(&host.endpoint(), &dn, "old"), INVALID_CREDENTIALS);
+            bypass(&host, &site.slapd, &dn, "old", INVALID_CREDENTIALS);
+        }
+    }
+
+    #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn the_procedures_work_with_each_example() {
         let site = Site::start(&Settings::default());
         let mut examples = vec!["cluster/base.yaml".to_owned(), "compose/config/bindproxy.yaml".to_owned()];
