@@ -79,6 +79,8 @@ pub(super) struct Attempts {
     fastest_logins: HashMap<Arc<str>, Duration>,
     /// True once any server has accepted it.
     is_known_good: bool,
+    /// True once a response has had the password policy control, which a server sends only if it has the account.
+    has_seen_policy_control: bool,
     /// The servers that have ever accepted it.
     accepted_by: HashSet<Arc<str>>,
     /// The time after which the directory has forgotten a failure and ended its lock. `None`: never, or not known.
@@ -107,6 +109,14 @@ impl Attempts {
 
     pub(super) fn is_rejected(&self) -> bool {
         self.last.values().any(|(answer, _)| matches!(answer, Answer::MayHaveCounted(..)))
+    }
+
+    pub(super) fn note_policy_control(&mut self) {
+        self.has_seen_policy_control = true;
+    }
+
+    pub(super) fn has_seen_policy_control(&self) -> bool {
+        self.has_seen_policy_control
     }
 
     pub(super) fn locate(&mut self, server: &Arc<str>, location: &str) {

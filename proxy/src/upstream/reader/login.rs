@@ -269,6 +269,9 @@ impl Reader {
         let bind = bind.with_password_policy().filter(|_| self.asks_for_policy).unwrap_or(bind);
         let (result, verdict) = connection.log_in(&bind, login.id, self.left(deadline)).await?;
         let (server, refusal) = (server_key(connection), Refusal::of(result, verdict.as_ref()));
+        if verdict.as_ref().is_some_and(Verdict::has_password_policy_control) {
+            login.attempts.lock().note_policy_control();
+        }
         match result {
             code::SUCCESS => {
                 self.is_move_open.store(false, Ordering::Relaxed);
@@ -299,10 +302,12 @@ impl Reader {
         let deadline = self.deadline(REFUSAL_DIAGNOSIS_TIMEOUT);
         let lacks_account = self.lacks_account(connection, name, verdict.as_ref(), deadline).await;
         // If an empty slapd stalls or restarts just now, its rejection must not end the logins in its group for good.
-        let seems_unchanged = earlier.is_some_and(Refusal::is_of_missing_account)
+        let kind = self.kind_of_any_server();
+        let expects_control = kind.is_some() && login.attempts.lock().has_seen_policy_control();
+        let seems_missing = (expects_control || earlier.is_some_and(Refusal::is_of_missing_account))
             && self.lacks_policy_control(verdict.as_ref())
-            && !self.kind_of_any_server().is_some_and(Kind::hides_missing_accounts);
-        if *lacks_account.as_ref().unwrap_or(&seems_unchanged) {
+            && !kind.is_some_and(Kind::hides_missing_accounts);
+        if *lacks_account.as_ref().unwrap_or(&seems_missing) {
             let refusal = refusal.of_missing_account();
             self.refused(login, &server, refusal, None);
             return Err(ReadError::CredentialsRefused(refusal));
