@@ -83,6 +83,9 @@ async fn survey_all<'a>(dialer: &Dialer, targets: &'a Targets) -> Vec<Surveyed<'
             (Some(reader), Some(permit)) => Some(unpooled_reads::survey(dialer, target, permit, reader, limit).await),
             (None, _) | (_, None) => None,
         };
+        if let Some(reader) = &targets.reader {
+            reader.note_survey_attempt();
+        }
         let is_down = matches!(&result, Some(Err(error)) if error.is_outage(target));
         round.push(Surveyed { target, result, is_down });
     }

@@ -13,7 +13,7 @@ use super::story::Story;
 
 const QUICK_SEEDS: u64 = 12;
 /// Stories with a situation that only one in thousands has.
-const RARE_SEEDS: [u64; 3] = [20_270_103_201_533, 20_270_103_206_465, 20_270_103_402_141];
+const RARE_SEEDS: [u64; 4] = [20_270_103_201_533, 20_270_103_206_465, 20_270_103_402_141, 20_270_103_701_987];
 /// Long enough for every guarantee except the five-minute limit to apply.
 const SETTLING_SECONDS: u64 = 40;
 const THREADS: usize = 2;

@@ -131,7 +131,7 @@ impl Reader {
     /// The first survey waits for the other members, which may know that the password is incorrect. An accepted password
     /// need not wait, or a silent server would delay the checks of the others after each reload.
     fn may_log_in_for_check(&self, login: &ReaderAccount) -> bool {
-        let has_surveyed = !self.surveys.lock().is_empty();
+        let has_surveyed = self.has_tried_survey.load(Ordering::Relaxed) || !self.surveys.lock().is_empty();
         self.is_trial || has_surveyed || login.attempts.lock().is_accepted()
     }
 

@@ -81,6 +81,8 @@ pub struct Reader {
     /// True from a change of the servers until one of them accepts a password. Until then, a password gets a new attempt
     /// even if the former servers have rejected it, because its file may have arrived before the change.
     is_move_open: AtomicBool,
+    /// True once a regular survey has ended, even if it has reached no server and so has left no result.
+    has_tried_survey: AtomicBool,
     /// `None`: nobody else has the password.
     coordinator: OnceLock<Arc<dyn Coordinator>>,
     /// The name of the server with the best priority.
@@ -143,6 +145,7 @@ impl Reader {
             locations: upstreams.iter().map(|it| (it.name.clone(), server_set::location(it))).collect(),
             is_trial: false,
             is_move_open: false.into(),
+            has_tried_survey: false.into(),
             coordinator: OnceLock::new(),
             preferred: Mutex::default(),
             asks_for_policy: loaded.config.cache.request_password_policy != RequestPasswordPolicy::Never,

@@ -1,6 +1,7 @@
 //! Policy discovery: asks each server what kind of directory it is and how it locks accounts, and keeps the answer.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bindproxy_core::account::{Directory, DirectoryTime, Kind, grant, policy_discovery};
@@ -41,6 +42,12 @@ impl Reader {
             login.attempts.lock().retain_servers(&is_kept);
         }
         self.to_recheck.retain_servers(is_kept);
+    }
+
+    /// Lets the health checks use the service account. If a survey that cannot connect did not count, they could not
+    /// recognize an empty replica until the next one.
+    pub(in crate::upstream) fn note_survey_attempt(&self) {
+        self.has_tried_survey.store(true, Ordering::Relaxed);
     }
 
     pub(super) fn kind_of_any_server(&self) -> Option<Kind> {
