@@ -167,3 +167,24 @@ fn replacing_an_address_with_its_hostname_disconnects_no_client() {
     apply(&proxy, &with_host("localhost"));
     expect_to_stay(&mut client);
 }
+
+#[test]
+fn health_checks_do_not_spend_the_service_accounts_attempt_at_an_empty_server_of_unknown_kind() {
+    let global = "access to * by users read by * auth";
+    let mut slapd = Slapd::start(&Settings { is_empty: true, global, ..closed() });
+    let (proxy, files) = (listing(&[&slapd]).start(), saved("right"));
+    slapd.stop();
+    apply(&proxy, &reading(&[&slapd], &files));
+    wait::until_true("a failed survey", PATIENCE, || proxy.log().contains("the state of accounts cannot be read"));
+    slapd.start_again();
+    await_checks(&slapd, 3);
+    slapd.fill();
+    let reader = slapd.add_user("reader", "right");
+    let name = slapd.add_user("alice", "right");
+    wait::until_true("an accepted login of the service account", PATIENCE, || {
+        assert_eq!(proxy.endpoint().connect().bind(&name, "right"), SUCCESS);
+        bindproxy_tests::reading::explain(&proxy, &name);
+        slapd.binds(&reader) > slapd.refused_binds(&reader)
+    });
+    assert_eq!(slapd.refused_binds(&reader), 0);
+}

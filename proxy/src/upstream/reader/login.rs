@@ -109,9 +109,10 @@ impl Reader {
     }
 
     pub async fn log_in_for_check(&self, connection: &mut UpstreamConnection, limit: Duration) -> CheckLogin {
-        let Some(login) = self.login.as_ref().filter(|login| self.may_log_in_for_check(login)) else {
+        let Some(login) = &self.login else { return CheckLogin::Unknown };
+        if !self.may_log_in_for_check(login) && !self.may_log_in_without_survey(connection, limit).await {
             return CheckLogin::Unknown;
-        };
+        }
         let hides_missing = self.kind_of_any_server().is_some_and(Kind::hides_missing_accounts);
         match self.log_in(connection, self.deadline(limit)).await {
             Ok(()) => CheckLogin::Accepted,
@@ -131,8 +132,18 @@ impl Reader {
     /// The first survey waits for the other members, which may know that the password is incorrect. An accepted password
     /// need not wait, or a silent server would delay the checks of the others after each reload.
     fn may_log_in_for_check(&self, login: &ReaderAccount) -> bool {
-        let has_surveyed = self.has_tried_survey.load(Ordering::Relaxed) || !self.surveys.lock().is_empty();
+        let has_surveyed = !self.surveys.lock().is_empty();
         self.is_trial || has_surveyed || login.attempts.lock().is_accepted()
+    }
+
+    /// After a first survey that could not connect, the server must show its kind. Otherwise, the rejection by an empty
+    /// server would look like an incorrect password, and would end the service account's logins.
+    async fn may_log_in_without_survey(&self, connection: &mut UpstreamConnection, limit: Duration) -> bool {
+        if !self.has_tried_survey.load(Ordering::Relaxed) {
+            return false;
+        }
+        let root = self.search(connection, Search::of_entry("", policy_discovery::ROOT), self.deadline(limit)).await;
+        root.is_ok_and(|root| root.entries.first().and_then(policy_discovery::kind).is_some())
     }
 
     pub(super) async fn log_in(
