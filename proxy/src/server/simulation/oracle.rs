@@ -47,7 +47,10 @@ struct History {
     in_use: u64,
     configured: u64,
     removed: u64,
+    /// A listing that ends before every member has seen it does not interrupt this.
     unlisted: u64,
+    /// A listing that one member has seen interrupts this, because that member's new clients have five minutes again.
+    unlisted_for_all: u64,
     within_five_minutes: u64,
     visibly_empty: u64,
     /// Counts only the time in which it is up.
@@ -156,6 +159,9 @@ impl Oracle {
             count(&mut it.removed, !server.is_configured && is_applied, step);
             let is_unlisted = !server.is_listed || (it.in_use == 0 && it.unlisted > 0);
             count(&mut it.unlisted, is_unlisted, step);
+            let is_known = run.members.iter().any(|member| member.address(number).is_some());
+            let is_unlisted_for_all = !server.is_listed || (!is_known && it.unlisted_for_all > 0);
+            count(&mut it.unlisted_for_all, is_unlisted_for_all, step);
             count(&mut it.within_five_minutes, it.unlisted < UNLISTED_SECONDS, step);
             it.has_hidden_entries |= server.is_closed && server.data == Data::Complete;
             let is_visible = can_log_in || !it.has_hidden_entries;
@@ -288,7 +294,7 @@ impl Oracle {
         let has_failed = is_settled && self.site.servers[server].condition != Condition::Up && it.configured > 0;
         let must_leave = has_failed
             || it.removed > FAILOVER_SECONDS
-            || (!self.site.servers[server].is_listed && it.unlisted > UNLISTED_SECONDS + FAILOVER_SECONDS);
+            || (!self.site.servers[server].is_listed && it.unlisted_for_all > UNLISTED_SECONDS + FAILOVER_SECONDS);
         match is_connected {
             false if must_stay => Err(Violation::ClientLostHealthyServer),
             true if must_leave && self.has_healthy_server() => Err(Violation::ClientStayedTooLong),
