@@ -13,8 +13,14 @@ use super::story::Story;
 
 const QUICK_SEEDS: u64 = 12;
 /// Stories with a situation that only one in thousands has.
-const RARE_SEEDS: [u64; 5] =
-    [20_270_103_201_533, 20_270_103_206_465, 20_270_103_402_141, 20_270_103_701_987, 20_270_104_111_042];
+const RARE_SEEDS: [u64; 6] = [
+    20_270_103_201_533,
+    20_270_103_206_465,
+    20_270_103_402_141,
+    20_270_103_701_987,
+    20_270_104_108_236,
+    20_270_104_111_042,
+];
 /// Long enough for every guarantee except the five-minute limit to apply.
 const SETTLING_SECONDS: u64 = 40;
 const THREADS: usize = 2;

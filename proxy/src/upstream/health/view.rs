@@ -219,11 +219,15 @@ fn has_more(now: &Bases, before: &Bases) -> bool {
 fn completed(now: &Bases, before: &Bases) -> Bases {
     let mut bases = now.clone();
     for (base, answer) in &mut bases {
-        if let Some(earlier) = answer_for(before, base).filter(|earlier| !earlier.is_fault())
-            && (answer.is_fault() || (*answer == BaseAnswer::CsnUnanswered && earlier.proves_entry()))
-        {
-            *answer = earlier;
-        }
+        let Some(earlier) = answer_for(before, base).filter(|earlier| !earlier.is_fault()) else { continue };
+        *answer = match *answer {
+            // An empty server had no `contextCSN`. Otherwise, a replica that is too busy with its first copy to respond
+            // would count as complete.
+            BaseAnswer::CsnUnanswered if earlier == BaseAnswer::Missing => BaseAnswer::Unsynchronized,
+            BaseAnswer::CsnUnanswered if earlier.proves_entry() => earlier,
+            fault if fault.is_fault() => earlier,
+            answered => answered,
+        };
     }
     // A check that loses its connection does not ask for the remaining bases.
     if now.last().is_some_and(|(_, answer)| answer.is_fault() || *answer == BaseAnswer::CsnUnanswered) {

@@ -69,6 +69,16 @@ fn a_replica_stays_empty_however_many_checks_of_the_primary_are_interrupted() {
 }
 
 #[test]
+fn a_replica_that_begins_its_first_copy_needs_an_answer_about_its_context_csn() {
+    let primary = checked(&[BaseAnswer::Synchronized]);
+    let views = primary.views_for_comparison(ProcessTick(0), ProcessTick(0)).unwrap();
+    let mut replica = AddressHealth::default();
+    let is_healthy = [Missing, BaseAnswer::CsnUnanswered, BaseAnswer::CsnUnanswered, Entry]
+        .map(|answer| is_healthy_compared_with(&mut replica, &view(&[answer]), &views, 0));
+    assert_eq!(is_healthy, [false, false, false, true]);
+}
+
+#[test]
 fn a_change_at_all_servers_does_not_count_against_the_one_that_is_checked_first() {
     for answer in [Missing, BaseAnswer::Errs(80), BaseAnswer::Dropped] {
         let mut first = AddressHealth::default();
