@@ -15,11 +15,11 @@ use bindproxy_tests::wait::{self, PATIENCE};
 const REST: Duration = Duration::from_millis(2_200);
 
 fn slapd() -> Slapd {
-    slapd_with_reader("reader-password")
+    slapd_with_reader(&Settings::default(), "reader-password")
 }
 
-fn slapd_with_reader(stored_password: &str) -> Slapd {
-    let slapd = Slapd::start(&Settings::default());
+fn slapd_with_reader(settings: &Settings, stored_password: &str) -> Slapd {
+    let slapd = Slapd::start(settings);
     slapd.add_user("reader", stored_password);
     // OpenLDAP shows that changes and failures can be read only if there was one.
     let changed = slapd.add_user("changed", "former");
@@ -238,7 +238,7 @@ mod slow {
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn no_client_waits_for_the_service_accounts_login_at_a_near_server_with_a_slow_hash() {
-        let slapd = slapd_with_reader(SLOW_HASH);
+        let slapd = slapd_with_reader(&Settings::default(), SLOW_HASH);
         let [first, second, new, mistyping] = ["a", "b", "c", "d"].map(|user| slapd.add_user(user, "right"));
         let network = Forwarder::start(slapd.endpoint().socket_address());
         let reading = with_soft_lockout(Configuration::in_front_of(&network.endpoint()).keep_read_limit());
@@ -263,7 +263,7 @@ mod slow {
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_short_idle_timeout_does_not_make_an_idle_proxy_repeat_its_logins() {
         const WORKERS: usize = 16;
-        let slapd = slapd_with_reader(SLOW_HASH);
+        let slapd = slapd_with_reader(&Settings::default(), SLOW_HASH);
         let reader = Slapd::dn("reader");
         let configuration = Configuration::in_front_of(&slapd.endpoint())
             .section("softLockout", "")
@@ -327,6 +327,29 @@ mod slow {
             }
         });
         assert!((1..=2).contains(&slapd.failures(&dn)) && !slapd.locked(&dn));
+    }
+
+    #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
+    fn an_old_password_fails_once_under_two_names_although_its_login_read_no_account() {
+        let reader = Slapd::dn("reader");
+        let hidden = format!("to filter=(description=hidden) by dn.exact={reader} none by * break");
+        let settings = Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() };
+        let slapd = slapd_with_reader(&settings, "reader-password");
+        let dn = slapd.add_user_with("unread", "old", &[("description", "hidden")]);
+        let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
+        let configuration = Configuration::in_front_of(&network.endpoint()).argument("--workers=1");
+        let reading = Reading::configured(configuration, &reader, "reader-password");
+        reading.safety();
+        let front = reading.proxy.endpoint();
+        assert_eq!(login(&front, &dn, "old"), 0);
+        slapd.modify(&dn, &[(Change::Delete, "description", &[]), (Change::Replace, "userPassword", &[b"new"])]);
+        sleep(REST);
+        wait_for_idle_pool(&reading.proxy);
+
+        let names = [dn.clone(), dn.replace("uid=", "userid=")];
+        assert_eq!(names.map(|name| login(&front, &name, "old")), [49; 2]);
+        assert_eq!(slapd.failures(&dn), 1);
     }
 
     #[test]

@@ -145,9 +145,15 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
 
     /// Gives the client its refusal before the account is read again, if the service account's login for that read
     /// is slow. Only the next attempt for the account has to wait for the read.
+    ///
+    /// That attempt cannot wait if the name's account is not known yet. A client that tries another of the account's
+    /// names would overtake the read, and its old password would fail a second time.
     async fn send_refusal_early(&mut self) {
         let Some((answer, _)) = &mut self.answer else { return };
-        if answer.refused_at.as_ref().is_some_and(|(_, address)| address.distance.has_slow_logins()) {
+        let (gate, name) = (&self.exchange.session.worker.shared.gate, self.attempt.flow.credential().name);
+        if answer.refused_at.as_ref().is_some_and(|(_, address)| address.distance.has_slow_logins())
+            && gate.record_key_without_read(name).account().is_some()
+        {
             let client = &mut self.exchange.session.client;
             client.queue().extend_from_slice(&std::mem::take(&mut answer.message));
             // What the socket does not take now is sent after the read.
