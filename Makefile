@@ -127,14 +127,22 @@ differential: ## verify that unusual but valid LDAP requests get the same respon
 	exit $$status
 
 # Without SEED it begins somewhere new each time; with SEED alone it replays that one story.
+# The help desk's stories at Samba run afterwards. Beside the others, Samba is too slow even to accept their connections.
 stories: ## verify the account guarantees and the help desk's answers in random scenarios with five directories (MINUTES=5, SEED=7 DIRECTORY=free_ipa)
 	@$(TELL_TIMES); \
 	.ci/need cargo cc; \
 	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES); \
 	$(if $(findstring opendj,$(DIRECTORY)),.ci/packages tests/directories/packages.txt; tests/directories/install.sh opendj;) \
 	export BINDPROXY_STORIES_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_STORIES_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)); \
-	$(TIMED) "stories" $(SUITE) stories -- --nocapture --test-threads 9 \
-	  $(if $(filter file,$(origin DIRECTORY)),seeded::,--include-ignored $(addprefix seeded::,$(DIRECTORY)))
+	stories() { $(TIMED) "$$1" $(SUITE) stories -- --nocapture --test-threads 9 "$${@:2}" || status=1; }; \
+	status=0; \
+	if [ "$(origin DIRECTORY)" = file ]; then \
+	  stories "stories" seeded:: --skip seeded::help_desk_at_samba; \
+	  stories "help desk at Samba" seeded::help_desk_at_samba; \
+	else \
+	  stories "stories" --include-ignored $(addprefix seeded::,$(DIRECTORY)); \
+	fi; \
+	exit $$status
 
 sick: ## verify that all clients recover when one of two or three real servers fails (MINUTES=5, SEED=7 DIRECTORY=openldap)
 	@.ci/need cargo cc

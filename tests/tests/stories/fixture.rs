@@ -7,14 +7,14 @@ use std::time::Duration;
 use bindproxy_tests::forwarder::Forwarder;
 use bindproxy_tests::front::Front;
 use bindproxy_tests::ldap::{Connection, Frame};
-use bindproxy_tests::request;
 use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{reading, request};
 use parking_lot::Mutex;
 
 use crate::directory::{Counter, Directory};
 use crate::oracle::history::{Login, SLOW};
 use crate::proxies::Proxies;
-use crate::setup::{SPRAYED_NAMES, Setup};
+use crate::setup::{Rights, SPRAYED_NAMES, Setup};
 use crate::tap::{Span, Tap};
 
 pub(crate) const FIRST_PASSWORD: &str = "right-0";
@@ -137,14 +137,22 @@ impl<'d> Fixture<'d> {
 
     /// Lets a bind of another account fail at each member, as it soon does at any site. The tap forgets them.
     pub(crate) fn let_members_measure_the_clock(&self) {
-        let (user, mut admin) = (format!("{}-clock", self.user), self.admin.lock());
         for member in (0..self.setup.members).filter(|_| self.directory.has_wrong_clock()) {
-            self.directory.add_user(&mut admin, &user, "right", None);
-            let mut other = self.connect(Way { member, source: 100, name: 0 });
-            assert_eq!(other.bind(&self.directory.dn(&user), format!("wrong-{}", self.tap.now())), 49);
-            self.directory.entries(&user).iter().for_each(|dn| drop(admin.ask(&request::delete(dn))));
-            self.tap.take();
+            wait::until_true("a measurement of the clock", PATIENCE * 15, || self.measure_clock(member));
         }
+    }
+
+    /// Returns false if the member still takes a new failure for an old one, because it did not read the account in time.
+    fn measure_clock(&self, member: usize) -> bool {
+        let (user, mut admin) = (format!("{}-clock", self.user), self.admin.lock());
+        let (dn, password) = (self.directory.dn(&user), format!("wrong-{}", self.tap.now()));
+        self.directory.add_user(&mut admin, &user, "right", None);
+        assert_eq!(self.login_and_read(Way { member, source: 100, name: 0 }, &dn, &password).0, 49);
+        let (_, explained) = reading::ask(self.proxies.member(member), &dn);
+        self.directory.entries(&user).iter().for_each(|dn| drop(admin.ask(&request::delete(dn))));
+        self.tap.take();
+        let age = explained["directories"][0]["account"]["lastFailureSecondsAgo"].as_u64();
+        self.setup.rights == Rights::NoCounter || age.is_some_and(|seconds| seconds < 100)
     }
 
     /// Returns when the proxies read accounts again. They try a refused reader account only every few seconds.
