@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::site::Site;
-use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
+use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenDj, OpenLdap};
 
 /// Returns how many guesses are sent once the counter shows none of three failures, so many seconds after them.
 fn after_three(mut site: Site, seconds: f64, happen: impl FnOnce(&mut Site)) -> usize {
@@ -117,6 +117,31 @@ fn a_change_does_not_end_the_failures_that_come_right_after_it() {
     let mut site = hidden(Site::soft(OpenLdap, 5));
     site.change_just_now("new");
     assert_eq!(site.guesses(1), 2);
+}
+
+#[test]
+fn a_password_that_is_set_right_after_its_failure_logs_in() {
+    for kind in [OpenLdap, DirectoryServer389, FreeIpa, ActiveDirectory, OpenDj] {
+        let mut site = Site::soft(kind, 3);
+        assert!(site.sends(1, "right"));
+        site.set_after_answer = Some("new");
+        assert!(site.sends(1, "new"));
+        assert_eq!(site.record().last_version(), Some(site.state.password_version), "{kind:?}");
+        site.wait(30.0);
+        assert!(site.sends(1, "new"), "{kind:?}");
+    }
+}
+
+#[test]
+fn a_failure_ends_with_a_change_before_the_next_read_unless_the_counter_is_hidden() {
+    let after_change = |mut site: Site| {
+        site.set_after_answer = Some("new");
+        assert!(site.sends(1, "early"));
+        site.wait(30.0);
+        site.scattered_guesses()
+    };
+    assert_eq!(after_change(Site::soft(OpenLdap, 3)), 2);
+    assert_eq!(after_change(hidden(Site::soft(OpenLdap, 3))), 1);
 }
 
 #[test]
