@@ -47,6 +47,7 @@ impl Api {
     }
 
     pub(super) async fn flush_all(&self, request: FlushRequest, by: Requester) -> Result<FlushReport, Unresolved> {
+        let began = self.shared.clock.now();
         let who = match &request {
             FlushRequest::All => None,
             FlushRequest::Name(raw) => Some(Pasted::new(raw)),
@@ -79,10 +80,10 @@ impl Api {
         self.note_flush(who.map(|who| names.first().cloned().unwrap_or(who.name)), by);
         let own = FlushShortReply { known: !flushed.effects.is_empty(), removed: flushed.removed as u64 };
         let (Answers { views, missing }, blocks) = match query {
-            None => tokio::join!(self.await_members(own), self.blocks_after_flush(blocks_before)),
+            None => tokio::join!(self.await_members(own), self.blocks_after_flush(blocks_before, began)),
             Some(query) => {
                 let gathered = self.peers.gather(Some(query::encoded(&query)), PEER_FLUSH_TIMEOUT).await;
-                (Answers::of(gathered, &self.node_name, own), self.blocks_after_flush(blocks_before).await)
+                (Answers::of(gathered, &self.node_name, own), self.blocks_after_flush(blocks_before, began).await)
             }
         };
         if !missing.is_empty() {

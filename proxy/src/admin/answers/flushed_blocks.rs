@@ -7,13 +7,16 @@ use std::time::Duration;
 
 use bindproxy_core::decision::judge::Stop;
 use bindproxy_core::store::record::{Record, RecordKey};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::{ProcessTick, Tick};
 use bindproxy_help_desk::api::{FlushedBlocks, StopReport};
 
 use super::{Api, hints};
 
 /// Time limit for naming the users who remain blocked. It outlasts the wait for a member that does not answer.
 const NAMING_TIMEOUT: Duration = Duration::from_secs(4);
+/// Naming also ends this long after the request began. At the 15 s of the HTTP request, a flush that has taken effect
+/// would be reported as failed.
+const NAMING_ENDS_AFTER: Duration = Duration::from_secs(13);
 
 /// The blocks that were in force just before a flush.
 pub(super) struct BlocksBefore {
@@ -41,7 +44,11 @@ impl Api {
         Some(BlocksBefore { extra_guesses, blocks })
     }
 
-    pub(super) async fn blocks_after_flush(&self, before: Option<BlocksBefore>) -> Option<FlushedBlocks> {
+    pub(super) async fn blocks_after_flush(
+        &self,
+        before: Option<BlocksBefore>,
+        began: ProcessTick,
+    ) -> Option<FlushedBlocks> {
         let BlocksBefore { extra_guesses, blocks } = before?;
         let mut result = FlushedBlocks::default();
         let mut still_blocked = 0;
@@ -58,7 +65,8 @@ impl Api {
         }
         if still_blocked > 0 {
             // Records hold no names, and after a restart no member may know the name of a blocked account.
-            let named = tokio::time::timeout(NAMING_TIMEOUT, self.stopped_now()).await;
+            let limit = naming_limit(self.shared.clock.now().since(began));
+            let named = tokio::time::timeout(limit, self.stopped_now()).await;
             result.remaining = named.map(|(accounts, _)| accounts).unwrap_or_default();
             result.more_may_remain = result.remaining.len() < still_blocked;
         }
@@ -67,5 +75,20 @@ impl Api {
 
     fn block_in(&self, record: &Record, extra_guesses: u32) -> Option<StopReport> {
         self.stop_report(Stop::without_read(record, extra_guesses, self.shared.gate.time().now())?)
+    }
+}
+
+fn naming_limit(elapsed: Duration) -> Duration {
+    NAMING_TIMEOUT.min(NAMING_ENDS_AFTER.saturating_sub(elapsed))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn naming_takes_only_the_time_that_the_request_has_left() {
+        let limits = [0, 9, 12, 14].map(|seconds| naming_limit(Duration::from_secs(seconds)).as_secs());
+        assert_eq!(limits, [4, 4, 1, 0]);
     }
 }
