@@ -127,6 +127,7 @@ differential: ## verify that unusual but valid LDAP requests get the same respon
 	exit $$status
 
 # Without SEED it begins somewhere new each time; with SEED alone it replays that one story.
+# With more than two tests per core, so many logins are slow that the oracles judge too few.
 # The help desk's stories at Samba run afterwards. Beside the others, Samba is too slow even to accept their connections.
 stories: ## verify the account guarantees and the help desk's answers in random scenarios with five directories (MINUTES=5, SEED=7 DIRECTORY=free_ipa)
 	@$(TELL_TIMES); \
@@ -134,7 +135,7 @@ stories: ## verify the account guarantees and the help desk's answers in random 
 	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES); \
 	$(if $(findstring opendj,$(DIRECTORY)),.ci/packages tests/directories/packages.txt; tests/directories/install.sh opendj;) \
 	export BINDPROXY_STORIES_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_STORIES_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)); \
-	stories() { $(TIMED) "$$1" $(SUITE) stories -- --nocapture --test-threads 9 "$${@:2}" || status=1; }; \
+	stories() { $(TIMED) "$$1" $(SUITE) stories -- --nocapture --test-threads $$((2 * $$(nproc))) "$${@:2}" || status=1; }; \
 	status=0; \
 	if [ "$(origin DIRECTORY)" = file ]; then \
 	  stories "stories" seeded:: --skip seeded::help_desk_at_samba; \

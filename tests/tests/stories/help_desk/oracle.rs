@@ -173,7 +173,10 @@ impl Truth {
             || (is_new && next.ends_with("every other password is forwarded to the directory"));
         check(says_forwarded && !bind.was_forwarded, "the next bind is refused here");
         check(self.setup.is_in_shadow && next.contains("reject"), "shadow mode refuses nothing");
-        check(is_steady && sentence.contains("throttles every password") && bind.was_forwarded, "it is not held back");
+        let is_last_login = self.binds.iter().rfind(|it| it.code == 0).is_some_and(|it| it.password == bind.password);
+        let says_throttled = sentence.contains("throttles every password to prevent")
+            || (!is_last_login && sentence.contains("throttles every password except the one used for the last login"));
+        check(is_steady && says_throttled && bind.was_forwarded, "it is not held back");
         let is_kept_out = bind.was_right && !gets_in && !self.has_directory_refused(&bind.password);
         check(explained["canLogIn"] == true && is_kept_out, "the owner cannot log in");
         check(explained["canLogIn"] == false && gets_in, "the owner can log in");
