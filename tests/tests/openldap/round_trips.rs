@@ -335,7 +335,8 @@ mod slow {
         let reader = Slapd::dn("reader");
         let hidden = format!("to filter=(description=hidden) by dn.exact={reader} none by * break");
         let settings = Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() };
-        let slapd = slapd_with_reader(&settings, "reader-password");
+        // The read after the failure needs a login, so that the second name has time to overtake it.
+        let slapd = slapd_with_reader(&settings, SLOW_HASH);
         let dn = slapd.add_user_with("unread", "old", &[("description", "hidden")]);
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let configuration = Configuration::in_front_of(&network.endpoint()).argument("--workers=1");
