@@ -127,7 +127,9 @@ fn a_former_password_is_not_good_while_its_account_cannot_be_read() {
 
 #[test]
 fn a_guess_that_is_held_back_from_a_locked_account_is_not_checked() {
-    run(20_261_231_083_242, None).unwrap();
+    for seed in [20_261_231_083_242, 20_270_104_002_088] {
+        run(seed, None).unwrap();
+    }
 }
 
 #[test]

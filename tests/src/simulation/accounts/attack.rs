@@ -78,9 +78,11 @@ async fn run(world: &Rc<World>, attack: &Attack) {
 }
 
 async fn guess(world: Rc<World>, login: Login, refused: Refused) {
-    let at = world.now();
+    let is_locked = || world.servers.borrow().iter().all(|server| server.is_locked(login.name.account, world.now()));
+    let (at, was_locked) = (world.now(), is_locked());
     let ended = world.present(login).await;
-    if !matches!(ended.told, Told::Directory(_) | Told::Unread) {
+    // As in `tally_held_back`, no password is checked while not even the right one would have logged in.
+    if !(matches!(ended.told, Told::Directory(_) | Told::Unread) || was_locked && is_locked()) {
         refused.borrow_mut().push((login, at, ended));
     }
 }
