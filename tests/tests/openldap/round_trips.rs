@@ -355,25 +355,6 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_password_that_is_set_before_its_failure_is_read_logs_in() {
-        let slapd = slapd();
-        let dn = slapd.add_user("early", "old");
-        let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
-        let sections = [("softLockout", "reserve: 3"), ("cache", "firstTTLSeconds: 1")];
-        let reading = Reading::before(&network.endpoint(), &Slapd::dn("reader"), "reader-password", &sections);
-        reading.safety();
-        let (front, mut admin) = (reading.proxy.endpoint(), slapd.admin());
-        assert_eq!(login(&front, &dn, "old"), 0);
-        sleep(REST);
-
-        assert_eq!(login(&front, &dn, "new"), 49);
-        assert_eq!(admin.ask(&request::replace_password(&dn, "new")).code(), 0);
-        sleep(2 * REST);
-        assert_eq!((slapd.failures(&dn), login(&front, &dn, "new")), (0, 0));
-    }
-
-    #[test]
-    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_connection_that_a_firewall_has_forgotten_costs_no_login() {
         let slapd = slapd();
         let dn = slapd.add_user("forgotten", "right");

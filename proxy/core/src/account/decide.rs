@@ -301,21 +301,6 @@ impl Refused<'_> {
         was_locked_meanwhile || self.has_changed_meanwhile() || (is_settling(after) && !self.is_change_settled)
     }
 
-    /// Returns the version before a change that came between the two reads, if the failure is to be recorded under it.
-    ///
-    /// Alice tries her new password, and it is set before the second read. Recorded under the new version, her password
-    /// would be stale, and could not take the attempt that is kept for her. OpenLDAP would also seem to owe us a failure
-    /// that the change has cleared, as a consumer does for minutes.
-    ///
-    /// At the other directories that clear the counter, such a failure stops counting within seconds anyway. A password
-    /// that was right before can only have failed after the change.
-    pub(crate) fn version_before_change(&self) -> Option<PasswordVersion> {
-        let kind = self.after.directory;
-        let looks_cleared = kind.may_count_at_provider() && self.after.failures == Some(0);
-        let may_precede = self.was_right == WasRight::No && (kind.keeps_failures_after_change() || looks_cleared);
-        self.before.filter(|_| may_precede && self.has_changed_meanwhile()).map(|before| before.password_version)
-    }
-
     pub(crate) fn has_changed_meanwhile(&self) -> bool {
         self.before.is_some_and(|before| before.password_version != self.after.password_version)
     }

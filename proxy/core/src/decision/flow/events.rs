@@ -173,8 +173,7 @@ impl<D: Driver> FlowContext<'_, D> {
         let &Answered { sent, after, refused, is_for_expiry } = answered;
         let TargetRecord { record, password, .. } = target;
         let state = refused.map(|refused| refused.after).or(sent.state());
-        let current = state.map(|state| state.password_version);
-        let version = refused.and_then(|refused| refused.version_before_change()).or(current);
+        let version = state.map(|state| state.password_version);
         let was_counted = refused.is_some_and(|refused| refused.was_counted());
         // A read-only domain controller shows no counter, but passes the failure on to a writable one, where it counts.
         // So mark it as shown here. Otherwise, two seconds later, a read at a third controller would take it for a
@@ -221,13 +220,8 @@ impl<D: Driver> FlowContext<'_, D> {
         // This may be the first read that shows a change. Record that now, so that the next password waits for the
         // logins that are still in flight with the former one.
         let has_logins = is_former || record.last_success().is_some();
-        let changed = match current.filter(|_| has_logins) {
-            // The change must sort after this failure, or the former version would be the record's last.
-            Some(new) if version != current => Some((EventKind::Changed(new), at.next())),
-            Some(new) if record.last_version() != current => Some((EventKind::Changed(new), at)),
-            Some(_) | None => None,
-        };
-        unseen.into_iter().chain(changed).chain([(EventKind::Failed(failed), at)]).collect()
+        let changed = version.filter(|_| has_logins && record.last_version() != version).map(EventKind::Changed);
+        unseen.into_iter().chain(changed.map(|kind| (kind, at))).chain([(EventKind::Failed(failed), at)]).collect()
     }
 }
 

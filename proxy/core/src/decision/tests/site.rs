@@ -45,8 +45,8 @@ pub(super) struct Site {
     pub(super) next_source: u8,
     pub(super) answers: bool,
     pub(super) counts: bool,
-    /// A password that is set between the next answer and the read after it.
-    pub(super) set_after_answer: Option<&'static str>,
+    /// A password that is set between the read before the next bind and that bind.
+    pub(super) set_before_answer: Option<&'static str>,
     pub(super) lock_result: Result<(), FlowError>,
     pub(super) slot_result: SlotResult,
     pub(super) rate: LoginRate,
@@ -90,7 +90,7 @@ impl Site {
             next_source: 100,
             answers: true,
             counts: true,
-            set_after_answer: None,
+            set_before_answer: None,
             lock_result: Ok(()),
             slot_result: SlotResult::Alone,
             rate: LoginRate::Quiet,
@@ -244,11 +244,10 @@ impl Site {
             Step::Send { unprotected } => {
                 (self.last.unprotected, self.last.account_to_pin) = (unprotected, flow.account_to_pin());
                 self.last.was_remembered = flow.was_remembered();
-                let answer = self.answer(password);
-                if let Some(new) = self.set_after_answer.take() {
+                if let Some(new) = self.set_before_answer.take() {
                     self.change_just_now(new);
                 }
-                ("send", Some(StepResult::Answered(answer)))
+                ("send", Some(StepResult::Answered(self.answer(password))))
             }
             Step::PassAnswer(outcome) => {
                 (self.last.clock_sample, self.last.login_queue_key) = (outcome.clock_sample, flow.login_queue_key());

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::site::Site;
-use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenDj, OpenLdap};
+use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
 
 /// Returns how many guesses are sent once the counter shows none of three failures, so many seconds after them.
 fn after_three(mut site: Site, seconds: f64, happen: impl FnOnce(&mut Site)) -> usize {
@@ -120,28 +120,15 @@ fn a_change_does_not_end_the_failures_that_come_right_after_it() {
 }
 
 #[test]
-fn a_password_that_is_set_right_after_its_failure_logs_in() {
-    for kind in [OpenLdap, DirectoryServer389, FreeIpa, ActiveDirectory, OpenDj] {
-        let mut site = Site::soft(kind, 3);
-        assert!(site.sends(1, "right"));
-        site.set_after_answer = Some("new");
-        assert!(site.sends(1, "new"));
-        assert_eq!(site.record().last_version(), Some(site.state.password_version), "{kind:?}");
-        site.wait(30.0);
-        assert!(site.sends(1, "new"), "{kind:?}");
-    }
-}
-
-#[test]
-fn a_failure_ends_with_a_change_before_the_next_read_unless_the_counter_is_hidden() {
-    let after_change = |mut site: Site| {
-        site.set_after_answer = Some("new");
-        assert!(site.sends(1, "early"));
-        site.wait(30.0);
-        site.scattered_guesses()
-    };
-    assert_eq!(after_change(Site::soft(OpenLdap, 3)), 2);
-    assert_eq!(after_change(hidden(Site::soft(OpenLdap, 3))), 1);
+fn an_old_password_that_fails_as_a_change_reaches_a_consumer_leaves_the_last_attempt_to_the_user() {
+    let mut site = unshown(Site::soft(OpenLdap, 3));
+    site.set_before_answer = Some("new");
+    assert!(site.sends(1, "right"));
+    site.wait(2.0);
+    site.fail_elsewhere(1);
+    site.wait(11.0);
+    assert!(!site.sends(1, "right"));
+    assert!(site.sends(2, "new"));
 }
 
 #[test]
