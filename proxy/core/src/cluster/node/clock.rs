@@ -14,9 +14,26 @@ use crate::time::{MAX_CLOCK_JUMP, Tick};
 pub(super) struct Alignment {
     /// Another member's time was adopted while joining.
     adopted: bool,
+    /// The time at the end of the last step. The timer causes a step every half second.
+    pub(super) last_step: Option<Tick>,
 }
 
 impl Node {
+    /// Closes all connections if this node was frozen before it had the cluster's time.
+    ///
+    /// Their messages may have waited for the whole pause. Adopting the time from one of them would set the clock
+    /// back, and cached failures would outlast their TTL. A new connection brings the current time.
+    pub(super) fn close_links_after_pause<S>(&mut self, step: &mut NodeStep<'_, S>) {
+        let was_frozen = self.clock.last_step.is_some_and(|last| last.until(step.now) > MAX_CLOCK_JUMP);
+        if !was_frozen || self.phase != MemberPhase::Joining || self.clock.adopted {
+            return;
+        }
+        for link in self.members.all_links() {
+            step.effects.push(NodeEffect::Close { link, why: "this member was paused while joining" });
+            self.on_unlinked(step, link);
+        }
+    }
+
     /// Follows the time that another member sent, if it is ahead.
     pub(super) fn align<S>(&mut self, step: &mut NodeStep<'_, S>, phase: MemberPhase, theirs: Tick) {
         if phase == MemberPhase::Joining {

@@ -112,6 +112,7 @@ impl Node {
         random: &mut impl rand::Rng,
     ) -> Vec<NodeEffect<S>> {
         let mut step = NodeStep { cache, now, effects: Vec::new() };
+        self.close_links_after_pause(&mut step);
         match event {
             NodeEvent::Linked { link, direction, hello } => self.on_linked(&mut step, link, direction, &hello),
             NodeEvent::Received { link, message } => self.on_message(&mut step, link, message),
@@ -136,6 +137,7 @@ impl Node {
         self.advance_join(&mut step);
         self.advance_sync(&mut step);
         self.advance_leave(&mut step);
+        self.clock.last_step = Some(step.now);
         step.effects
     }
 

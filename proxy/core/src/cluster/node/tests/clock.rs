@@ -60,3 +60,40 @@ fn a_flush_at_a_member_that_has_just_woken_up_voids_the_failures_of_its_pause() 
     network.beat(60);
     assert!((0..3).all(|at| !network.refuses(at, "cn=alice", "new")));
 }
+
+/// Returns two members that started together. The first has joined and sent a failure, which the second has not read.
+fn start_together_and_send_a_failure() -> Network {
+    let mut network = Network::new();
+    network.add("first", 0);
+    network.add("second", 0);
+    network.connect_all(1);
+    network.run();
+    network.handle(0, NodeEvent::Discovered { others: 1 });
+    network.fails(0, "cn=alice", "old");
+    network
+}
+
+#[test]
+fn a_joiner_that_was_frozen_takes_its_time_from_a_new_connection() {
+    let mut network = start_together_and_send_a_failure();
+    network.pods.iter_mut().for_each(|pod| pod.now.0 += 8_000);
+    let resumed = network.pods[1].now;
+    network.run();
+    assert_eq!(network.pods[1].now, resumed, "a message that has waited must not set the clock back");
+
+    network.cut(0, 1);
+    network.connect_all(1);
+    network.run();
+    assert_eq!(network.pods[1].joined, Some(true));
+    assert_eq!(network.pods[1].now, network.pods[0].now);
+    assert!(network.refuses(1, "cn=alice", "old"));
+}
+
+#[test]
+fn a_joiner_that_was_only_slow_keeps_its_connections() {
+    let mut network = start_together_and_send_a_failure();
+    network.pods.iter_mut().for_each(|pod| pod.now.0 += 4_000);
+    network.run();
+    assert_eq!(network.pods[1].joined, Some(true));
+    assert!(network.refuses(1, "cn=alice", "old"));
+}
