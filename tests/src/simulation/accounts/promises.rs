@@ -155,12 +155,12 @@ impl World {
             self.succeeded.borrow_mut().insert((login.name, login.password), now);
             self.were_right.borrow_mut().insert((account, login.password));
             let mut let_in = self.let_in.borrow_mut();
-            if let_in.get(&account).is_none_or(|&(last, _)| last != login.password) {
-                let_in.insert(account, (login.password, now));
+            if let_in.get(&account).is_none_or(|&(last, ..)| last != login.password) {
+                let_in.insert(account, (login.password, now, server));
             }
             return;
         }
-        self.let_in.borrow_mut().retain(|&of, &mut (password, _)| (of, password) != (account, login.password));
+        self.let_in.borrow_mut().retain(|&of, &mut (password, ..)| (of, password) != (account, login.password));
         let retention = match retention {
             // Nothing was stored: another member purged the name meanwhile, or already had the same failure.
             _ if !has(|effect| matches!(effect, StoreEffect::Learned { .. })) => Retention::Nothing,
@@ -244,7 +244,7 @@ impl World {
         let histories = || (0..servers.len()).map(|server| self.history(server, account));
         let known = histories().map(|history| history.changed.max(history.unlocked)).max().unwrap_or_default();
         let tried = self.tried.borrow().get(&(account, login.password)).copied();
-        let let_in = self.let_in.borrow().get(&account).copied().filter(|&(last, _)| last == login.password);
+        let let_in = self.let_in.borrow().get(&account).copied().filter(|&(last, ..)| last == login.password);
         let threshold = self.plan.settings.threshold as u32;
         let would_lock = |server: usize| servers[server].read(account, self.now()).failures >= Some(threshold - 1);
         let is_close_to_lock = |server: usize| {
@@ -261,10 +261,9 @@ impl World {
         let is_former = has_failed && let_in.is_none() && self.were_right.borrow().contains(&(account, login.password));
         // This is asked only if every server has the password. So a server that shows another password version than the
         // first has not yet replicated that the same password was set again.
-        let lags_with_failures = |server: usize| {
-            let [newest, here] = [0, server].map(|server| servers[server].read(account, self.now()));
-            here.password_version != newest.password_version && here.failures > Some(0)
-        };
+        let read = |server: usize| servers[server].read(account, self.now());
+        let has_last_change = |server: usize| read(server).password_version == read(0).password_version;
+        let lags_with_failures = |server: usize| !has_last_change(server) && read(server).failures > Some(0);
         let is_unfair = match (told, tried) {
             // The same password was set twice, and the member read the account at a replica that lacks the second
             // change and has failures. Versions have no order, so the older one looks like yet another change, and the
@@ -284,7 +283,7 @@ impl World {
             // manual lists it as one that "looks like the one from before a change".
             (Told::Remembered, None)
                 if has_failed
-                    && let_in.is_some_and(|(_, at)| histories().any(|history| at < history.changed))
+                    && let_in.is_some_and(|(_, at, _)| histories().any(|history| at < history.changed))
                     && (0..servers.len()).any(has_no_room_for_stale) =>
             {
                 false
@@ -296,14 +295,16 @@ impl World {
             // it "for `checkSeconds`", even if it has logged in under the other name by then.
             (Told::HeldBack, _) if is_from_cache && has_failed && began <= known.after(CHECK) => false,
             // Holding back is wrong if the password has logged in, under either name, since the last change or unlock,
-            // and gossip has had the time to tell all members.
-            (Told::HeldBack, _) => let_in.is_some_and(|(_, at)| {
+            // and gossip has had the time to tell all members. At the server that checked it, the change must have come
+            // before the login. `known` does not cover a change that is still being replicated.
+            (Told::HeldBack, _) => let_in.is_some_and(|(_, at, server)| {
                 at > known.after(MARGIN)
+                    && has_last_change(server)
                     && began > at.after(MARGIN)
                     && !self.was_parted_since(at)
                     && !self.plan.reads_fail
             }),
-            (_, None) => let_in.is_none_or(|(_, at)| {
+            (_, None) => let_in.is_none_or(|(_, at, _)| {
                 began > at.max(known).after(CHECK + MARGIN) && !self.was_parted_since(Tick(0)) && !self.plan.reads_fail
             }),
             // The password was changed twice within one second, and a lagging replica refused the second one while it

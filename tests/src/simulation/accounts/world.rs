@@ -115,8 +115,8 @@ pub(super) struct World {
     /// The passwords with which an account has logged in through a member.
     pub(super) were_right: RefCell<HashSet<(usize, u32)>>,
     pub(super) were_wrong: RefCell<HashSet<(usize, u32)>>,
-    /// The password of each account's last login, and when that password first succeeded.
-    pub(super) let_in: RefCell<HashMap<usize, (u32, Tick)>>,
+    /// The password of each account's last login, and when and at which server that password first succeeded.
+    pub(super) let_in: RefCell<HashMap<usize, (u32, Tick, usize)>>,
     /// What the tables of devices have about each account.
     pub(super) devices: RefCell<HashMap<usize, Device>>,
     /// By account.
