@@ -163,9 +163,7 @@ impl Bench {
             outcome.watched.get(BEHIND).or(outcome.watched.get(FRONT)).map_or(f64::NAN, |watched| watched.cpu_micros)
         };
         let all_cpu = |outcome: &Outcome| outcome.watched.values().map(|watched| watched.cpu_micros).sum();
-        // The cores limit the rate. A login takes about 900 µs in slapd, or 550 µs in the proxy and slapd together. The
-        // load generator adds 300 µs to both, so the rate can grow by a factor of 1,200 / 850.
-        self.ratio("login ldaps", ("logins/s", Unit::Rate), Target::about_at_least(1.4), &seen, direct, rate);
+        self.ratio("login ldaps", ("logins/s", Unit::Rate), Target::about_at_least(1.6), &seen, direct, rate);
         self.ratio("login ldaps", ("slapd CPU us", Unit::CpuTime), Target::AtMost(0.2), &seen, direct, slapd_cpu);
         self.ratio("login ldaps", ("CPU us of all", Unit::CpuTime), Target::Shown, &seen, direct, all_cpu);
         self.ratio("login ldaps", ("logins/s", Unit::Rate), Target::Shown, &seen, [PROXY, "haproxy"], rate);
