@@ -49,6 +49,7 @@ mod reader_account;
 mod reload_command;
 mod replicas;
 mod reset_count;
+mod restored_password;
 mod round_trips;
 mod search_cache;
 mod search_cache_memory;

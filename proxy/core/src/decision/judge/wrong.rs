@@ -26,7 +26,7 @@ impl Evidence<'_> {
         let version = match failed.validity {
             Validity::ThisNameOnly => return None,
             Validity::ForTtl => Some(decide::for_ttl(current)),
-            Validity::Settling if !has_settled(record, state, at) => None,
+            Validity::Settling if !has_settled(record, state, failure) => None,
             Validity::Settling | Validity::UntilChange => Some(current),
         };
         // The failure of a former password holds for as long as the change is settling, even if its TTL is over. Only
@@ -44,7 +44,21 @@ impl Evidence<'_> {
 /// Alice's former password has failed just after a change. A second change could have set it again without showing, and
 /// the right password would then be refused for a day. But that change would have cleared the counter, and no other
 /// password would have succeeded since. Either sign rules it out.
-fn has_settled(record: &Record, state: &AccountState, failed_at: Tick) -> bool {
+fn has_settled(record: &Record, state: &AccountState, failure @ (failed_at, _): (Tick, FailedAttempt)) -> bool {
     !decide::is_settling(state)
-        && (state.failures > Some(0) || record.has_success_under(state.password_version, failed_at))
+        && (is_still_counted(record, state, failure) || record.has_success_under(state.password_version, failed_at))
+}
+
+/// Returns true if the failure count is higher than the failures after this one can explain.
+///
+/// Otherwise, a typo after a second change would make a cleared count look as if it still included this failure.
+fn is_still_counted(record: &Record, state: &AccountState, (failed_at, failed): (Tick, FailedAttempt)) -> bool {
+    let is_later_in_same_count = |(at, later): &(Tick, FailedAttempt)| {
+        *at > failed_at
+            && later.spent > 0
+            && later.shown_by == failed.shown_by
+            && later.presented.version == failed.presented.version
+    };
+    let later_failures = record.failures().filter(is_later_in_same_count).count();
+    state.failures.is_some_and(|count| count as usize > later_failures)
 }

@@ -113,6 +113,28 @@ fn the_former_password_fails_once_even_right_after_the_change() {
 }
 
 #[test]
+fn a_later_failure_does_not_hide_that_the_former_password_was_restored_in_the_same_second() {
+    for site in [Site::reading, Site::soft] {
+        for kind in [OpenLdap, DirectoryServer389] {
+            for (is_restored, name) in [(true, "a"), (true, "b"), (false, "a"), (false, "b")] {
+                let mut site = site(kind, 10);
+                assert!(site.sends(1, "right"));
+                site.change_just_now("new");
+                assert!(site.sends(1, "right"));
+                if is_restored {
+                    site.right = "right";
+                    site.unlock();
+                }
+                site.wait(4.0);
+                assert!(site.sends(2, "typo"));
+                site.wait(FIRST_TTL);
+                assert_eq!(site.bind(name, "right").ends_with("send"), is_restored, "{kind:?}, name {name}");
+            }
+        }
+    }
+}
+
+#[test]
 fn an_unseen_change_ends_earlier_failures_and_limits_later_ones_to_their_ttl() {
     let mut site = Site::reading(OpenLdap, 10);
     assert!(site.sends(1, "right") && site.sends(1, "early"));
