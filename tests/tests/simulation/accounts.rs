@@ -39,6 +39,16 @@ fn the_model_knows_that_two_changes_in_one_second_look_like_one() {
 }
 
 #[test]
+fn a_later_failure_does_not_keep_a_restored_password_cached() {
+    run(20_270_104_079_572, None).unwrap();
+}
+
+#[test]
+fn the_model_knows_that_a_second_change_can_reach_a_replica_while_its_answer_is_in_flight() {
+    run(20_270_104_099_758, None).unwrap();
+}
+
+#[test]
 fn explain_tells_of_a_password_that_is_held_back_in_the_millisecond_of_a_login() {
     run_without_limit(20_261_228_815_966, None).unwrap();
 }

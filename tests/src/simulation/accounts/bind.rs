@@ -164,15 +164,15 @@ impl World {
                 FirstLookup::Remembered(_) => return self.refused(login, Told::Remembered),
             };
         let (mut _owner, mut _lock, mut _slot, mut server) = (None, None, None, self.server_of(name));
-        let (mut last_read, mut check) = (LastRead::Skipped, None);
+        let (mut last_read, mut check, mut checked_at) = (LastRead::Skipped, None, None);
         let Member { cache, accounts, .. } = presented.member;
         if accounts.id(&credential.name).is_some() || cache.record_of(&credential).is_some() {
             *arrival = Some(self.next_arrival());
         }
         loop {
-            if let (Step::PassAnswer(outcome), Some(check)) = (&step, check) {
+            if let (Step::PassAnswer(outcome), Some(checked)) = (&step, check.zip(checked_at)) {
                 self.note(name.account, || format!("{login}: {:?}, {:?}", outcome.retention, out.effects));
-                self.note_attempt(login, server, check, outcome.retention, &out.effects);
+                self.note_attempt(login, server, checked, outcome.retention, &out.effects);
             }
             let refusal = refusal_of(&step, last_read).map(|told| self.refused(login, told));
             if refusal == Some(Told::HeldBack) {
@@ -224,9 +224,9 @@ impl World {
                     StepResult::Read(Some(read))
                 }
                 Step::Send { unprotected } => {
-                    let checked = self.send(login, server, unprotected, last_read).await;
+                    let (checked, at) = self.send(login, server, unprotected, last_read).await;
                     let verdict = verdict(self.servers.borrow()[server].words(checked));
-                    check = Some(checked);
+                    (check, checked_at) = (Some(checked), Some(at));
                     StepResult::Answered(Outcome::Verdict { verdict, upstream: Self::server_name(server).into() })
                 }
                 Step::PassAnswer(_) => return check.map_or(Told::Unread, Told::Directory),
@@ -251,15 +251,16 @@ impl World {
         server: usize,
         unprotected: Option<UnprotectedAttempt>,
         read: LastRead,
-    ) -> Check {
+    ) -> (Check, Tick) {
         let way = Duration::from_micros(200)..Duration::from_millis(5);
         self.time.sleep(self.pick_time(way.clone())).await;
         let (check, has_locked) = self.receive(login, server, unprotected, read);
+        let checked_at = self.now();
         self.time.sleep(self.pick_time(way)).await;
         if has_locked || self.report.borrow().received.is_multiple_of(ASKED_EVERY) {
             self.must_be_explained(login.member, server, login.name.account);
         }
-        check
+        (check, checked_at)
     }
 
     fn is_exposed_by_fault(&self, login: Login, server: usize) -> bool {

@@ -142,7 +142,7 @@ impl World {
         &self,
         login: Login,
         server: usize,
-        check: Check,
+        (check, checked_at): (Check, Tick),
         retention: Retention,
         effects: &[StoreEffect],
     ) {
@@ -191,7 +191,8 @@ impl World {
         };
         // The earlier failure may stay in place, under this name or the other one.
         let refused_until = now.after(lasts).max(earlier.map_or(now, |tried| tried.refused_until));
-        tried.insert((account, login.password), Tried { server, at: now, number, retention, refused_until });
+        tried
+            .insert((account, login.password), Tried { server, checked_at, at: now, number, retention, refused_until });
     }
 
     /// Checks that a wrong password reaches a server only once, under all names together, until the account changes
@@ -309,7 +310,9 @@ impl World {
             }),
             // The password was changed twice within one second, and a lagging replica refused the second one while it
             // had only the first. Both changes show the same time, so no read reveals the second.
-            (_, Some(tried)) if self.history(tried.server, account).changed_unseen >= tried.at && tried.server != 0 => {
+            (_, Some(tried))
+                if self.history(tried.server, account).changed_unseen >= tried.checked_at && tried.server != 0 =>
+            {
                 false
             }
             // The failure is not tied to the account's state, and the account is close to a lock. The members cannot

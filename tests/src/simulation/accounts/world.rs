@@ -63,6 +63,9 @@ pub(super) enum Turn {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Tried {
     pub(super) server: usize,
+    /// When the server checked it.
+    pub(super) checked_at: Tick,
+    /// When the member had the answer and the read after it.
     pub(super) at: Tick,
     /// Its number among the failures of the account.
     pub(super) number: u32,
