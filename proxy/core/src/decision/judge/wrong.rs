@@ -1,7 +1,7 @@
 //! Decides by the record of an account whether a password that has failed is still wrong.
 
 use super::evidence::Evidence;
-use crate::account::decide::{self, CurrentVersion, RememberedFailure};
+use crate::account::decide::{self, CurrentVersion, RememberedFailure, SETTLING_TIME};
 use crate::account::{AccountState, PasswordVersion};
 use crate::store::record::{FailedAttempt, Record, Validity};
 use crate::time::Tick;
@@ -46,19 +46,31 @@ impl Evidence<'_> {
 /// password would have succeeded since. Either sign rules it out.
 fn has_settled(record: &Record, state: &AccountState, failure @ (failed_at, _): (Tick, FailedAttempt)) -> bool {
     !decide::is_settling(state)
-        && (is_still_counted(record, state, failure) || record.has_success_under(state.password_version, failed_at))
+        && (count_rules_out_change(record, state, failure)
+            || record.has_success_under(state.password_version, failed_at))
 }
 
-/// Returns true if the failure count is higher than the failures after this one can explain.
+/// Returns true if the account has failures, and no change can have cleared this one from the count.
 ///
-/// Otherwise, a typo after a second change would make a cleared count look as if it still included this failure.
-fn is_still_counted(record: &Record, state: &AccountState, (failed_at, failed): (Tick, FailedAttempt)) -> bool {
+/// A count that the later failures explain proves nothing, or a typo after a second change would hide that it cleared the
+/// count. The counts at those later failures are evidence too, because this one may have expired from the count since.
+fn count_rules_out_change(record: &Record, state: &AccountState, (failed_at, failed): (Tick, FailedAttempt)) -> bool {
+    let Some(count) = state.failures.filter(|count| *count > 0) else { return false };
+    if state.directory.keeps_failures_after_change() {
+        return true;
+    }
     let is_later_in_same_count = |(at, later): &(Tick, FailedAttempt)| {
         *at > failed_at
             && later.spent > 0
             && later.shown_by == failed.shown_by
             && later.presented.version == failed.presented.version
     };
-    let later_failures = record.failures().filter(is_later_in_same_count).count();
-    state.failures.is_some_and(|count| count as usize > later_failures)
+    let mut later_failures = 0;
+    for (at, later) in record.failures().filter(is_later_in_same_count) {
+        later_failures += 1;
+        if at.since(failed_at) >= SETTLING_TIME && later.spent > later_failures {
+            return true;
+        }
+    }
+    count > later_failures
 }

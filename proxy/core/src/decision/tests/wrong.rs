@@ -135,6 +135,23 @@ fn a_later_failure_does_not_hide_that_the_former_password_was_restored_in_the_sa
 }
 
 #[test]
+fn the_former_password_stays_wrong_if_a_later_count_included_its_failure_before_it_expired() {
+    for site in [Site::reading, Site::soft] {
+        for (typo_after, is_sent) in [(4.0, false), (0.1, true)] {
+            let mut site = site(OpenLdap, 10);
+            assert!(site.sends(1, "right"));
+            site.change_just_now("new");
+            assert!(site.sends(1, "right"));
+            site.wait(typo_after);
+            assert!(site.sends(2, "typo"));
+            site.wait(FIRST_TTL + 1.0);
+            site.state.failures = Some(1);
+            assert_eq!(site.sends(1, "right"), is_sent, "a typo after {typo_after} s");
+        }
+    }
+}
+
+#[test]
 fn an_unseen_change_ends_earlier_failures_and_limits_later_ones_to_their_ttl() {
     let mut site = Site::reading(OpenLdap, 10);
     assert!(site.sends(1, "right") && site.sends(1, "early"));
