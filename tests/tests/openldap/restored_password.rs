@@ -28,6 +28,7 @@ fn a_restored_password_works_after_its_ttl_despite_a_later_typo() {
     assert_eq!(login(&front, &dn, "right"), SUCCESS);
 }
 
+#[expect(clippy::disallowed_methods, reason = "slapd dates a change by the wall clock")]
 fn sleep_until_next_second() {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970");
     sleep(Duration::from_millis(1_020 - u64::from(now.subsec_millis())));
