@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::cluster::message::NodeId;
-use futures_util::future::{join_all, select_ok};
+use futures_util::future::{join, join_all, select_ok};
 
 use super::Statistics;
 use super::message::{Reply, Request};
@@ -27,8 +27,9 @@ impl Statistics {
             }
             is_complete = self.send_parcels().await;
             if is_complete {
-                let news = Request::HandedOver(own);
-                join_all(self.peers().iter().map(|peer| self.ask(peer, &news))).await;
+                // This member may be the last one that knows of an earlier handover.
+                let earlier = Request::HandedOverRuns(self.gate.handed_over_runs());
+                join(self.announce(&Request::HandedOver(own)), self.announce(&earlier)).await;
             }
         };
         let _ = tokio::time::timeout(limit, steps).await;
@@ -36,6 +37,25 @@ impl Statistics {
             tracing::info!("statistics were handed over to another member");
         } else {
             tracing::info!("statistics handover is incomplete; reports will show the period they fully cover");
+        }
+    }
+
+    async fn announce(&self, news: &Request) {
+        join_all(self.peers().iter().map(|peer| self.ask(peer, news))).await;
+    }
+
+    /// A member announces its handover only to those that it is connected to. Without this inquiry, a member that was
+    /// joining at that moment would take it for a crash, and report a gap in complete statistics.
+    pub(super) fn inquire_about_absent_members(self: &Arc<Self>) {
+        let Some(absent) = self.gate.begin_handover_inquiry() else { return };
+        for peer in self.peers() {
+            tokio::spawn(self.clone().inquire(peer, absent.clone()));
+        }
+    }
+
+    async fn inquire(self: Arc<Self>, peer: Peer, absent: Vec<NodeId>) {
+        if let Some(Reply::HandedOverRuns(runs)) = self.ask(&peer, &Request::WhichHandedOver(absent)).await {
+            self.gate.confirm_handovers(&runs);
         }
     }
 

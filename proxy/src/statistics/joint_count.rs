@@ -22,6 +22,7 @@ impl Statistics {
         loop {
             tokio::time::sleep(ROUND).await;
             self.end_round(cluster.own_run());
+            self.inquire_about_absent_members();
         }
     }
 

@@ -33,6 +33,10 @@ pub(super) enum Request {
     WatchesLocks,
     /// Asks for how long the member has been in shadow mode. Releases up to 0.6.0 do not know it.
     ShadowAge,
+    /// Passes on the runs that are known to have handed over. Releases up to 0.8.0 do not know this and the next request.
+    HandedOverRuns(Vec<NodeId>),
+    /// Asks which of these runs have handed over.
+    WhichHandedOver(Vec<NodeId>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +46,7 @@ pub(super) enum Reply {
     Unsettled(Vec<Notice>),
     Snapshot(Snapshot),
     ShadowAge(Age),
+    HandedOverRuns(Vec<NodeId>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,6 +130,14 @@ mod tests {
     #[test]
     fn the_question_about_shadow_mode_keeps_its_bytes() {
         assert_eq!(encoded(&(Request::ShadowAge, Reply::ShadowAge(Age(5)))), [MARK, 8, 4, 5]);
+    }
+
+    #[test]
+    fn the_messages_about_missed_handovers_keep_their_bytes() {
+        let runs = || vec![NodeId(7)];
+        let messages =
+            (Request::HandedOverRuns(runs()), Request::WhichHandedOver(runs()), Reply::HandedOverRuns(runs()));
+        assert_eq!(encoded(&messages), [MARK, 9, 1, 7, 10, 1, 7, 5, 1, 7]);
     }
 
     proptest! {

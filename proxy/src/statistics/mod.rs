@@ -39,8 +39,9 @@ impl Statistics {
     }
 
     pub(crate) fn note_members(&self, peers: &[Peer]) {
-        let counting = peers.iter().filter(|peer| peer.phase == MemberPhase::Joined);
-        self.gate.note_members(counting.map(|peer| (peer.run, peer.name.clone())).collect());
+        let in_phase = |phase| peers.iter().filter(move |peer| peer.phase == phase);
+        let present = in_phase(MemberPhase::Joined).map(|peer| (peer.run, peer.name.clone())).collect();
+        self.gate.note_members(present, in_phase(MemberPhase::Leaving).map(|peer| peer.run).collect());
     }
 
     /// Returns `None` if the query is not about statistics.
@@ -55,6 +56,11 @@ impl Statistics {
             Request::Unsettled { after } => return Reply::Unsettled(joint.unsettled(after)),
             Request::Snapshot { first } => return Reply::Snapshot(joint.snapshot(first)),
             Request::ShadowAge => return Reply::ShadowAge(self.gate.shadow_age()),
+            Request::WhichHandedOver(runs) => {
+                let mut known = self.gate.handed_over_runs();
+                known.retain(|run| runs.contains(run));
+                return Reply::HandedOverRuns(known);
+            }
             Request::WatchesLocks if state.reported_locks.is_none() => return Reply::No,
             Request::Stays | Request::Parcel(_) | Request::Locks(_) if state.is_leaving => return Reply::No,
             Request::Stays | Request::WatchesLocks => {}
@@ -62,6 +68,7 @@ impl Statistics {
             Request::Parcel(parcel) => self.gate.inherit(parcel),
             Request::Locks(locks) => state.reported_locks.get_or_insert_default().inherit(locks),
             Request::HandedOver(run) => self.gate.note_handed_over(run),
+            Request::HandedOverRuns(runs) => self.gate.confirm_handovers(&runs),
         }
         Reply::Yes
     }

@@ -3,14 +3,14 @@
 //! They begin with the earliest member whose statistics somebody still has. They have a gap up to the moment at which a
 //! member went without handing its own over, as in a crash. Times are milliseconds since 1970, by this member's clock.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::message::NodeId;
 
-/// So many runs that have gone are remembered by their ID.
-const MAX_GONE_RUNS: usize = 64;
+/// So many runs that have gone are remembered by their ID. All members of the largest cluster may leave at once.
+const MAX_GONE_RUNS: usize = 256;
 
 #[derive(Debug)]
 pub struct Continuity {
@@ -18,9 +18,13 @@ pub struct Continuity {
     lost_at: Option<u64>,
     /// The runs of other members that count binds now, with their node names.
     present: BTreeMap<NodeId, String>,
+    /// The runs that have said goodbye and are still connected.
+    leaving: BTreeSet<NodeId>,
     /// Their statistics are lost, unless they come back after a partition, or finish their hand-over.
     absent: VecDeque<Absent>,
     handed_over: VecDeque<NodeId>,
+    /// The last time that this member asked the others about the absent runs.
+    asked_at: u64,
 }
 
 #[derive(Debug)]
@@ -31,6 +35,8 @@ struct Absent {
     counted_until: u64,
     /// This member has had failed binds meanwhile.
     has_missed_binds: bool,
+    /// This member lost the connection without a goodbye, so the run may have gone on answering binds.
+    is_cut_off: bool,
 }
 
 /// Says whether a member has come back that was cut off while this one had failed binds. Alice's phone may have tried three
@@ -51,7 +57,15 @@ pub struct Ages {
 
 impl Continuity {
     pub fn new(began: u64) -> Self {
-        Self { began, lost_at: None, present: BTreeMap::new(), absent: VecDeque::new(), handed_over: VecDeque::new() }
+        Self {
+            began,
+            lost_at: None,
+            present: BTreeMap::new(),
+            leaving: BTreeSet::new(),
+            absent: VecDeque::new(),
+            handed_over: VecDeque::new(),
+            asked_at: 0,
+        }
     }
 
     pub fn began(&self) -> u64 {
@@ -68,12 +82,14 @@ impl Continuity {
         self.present.len() + 1
     }
 
-    /// Takes the other members that have joined, are connected, and have not said goodbye.
-    pub fn note_members(&mut self, present: BTreeMap<NodeId, String>, now: u64) -> Returned {
+    /// Takes the other members that are connected: those that have joined, and those that have said goodbye.
+    pub fn note_members(&mut self, present: BTreeMap<NodeId, String>, leaving: BTreeSet<NodeId>, now: u64) -> Returned {
+        self.leaving = leaving;
         let has_missed = self.absent.iter().any(|absent| absent.has_missed_binds && present.contains_key(&absent.run));
         self.absent.retain(|absent| !present.contains_key(&absent.run));
         for (run, name) in std::mem::replace(&mut self.present, present) {
-            self.note_absent(Absent { run, name: Some(name), counted_until: now, has_missed_binds: false });
+            let is_cut_off = !self.leaving.contains(&run);
+            self.note_absent(Absent { run, name: Some(name), counted_until: now, has_missed_binds: false, is_cut_off });
         }
         // A member that was cut off has gone on counting, perhaps until its successor started.
         for absent in &mut self.absent {
@@ -93,6 +109,38 @@ impl Continuity {
         self.absent.retain(|absent| absent.run != run);
         self.handed_over.push_front(run);
         self.handed_over.truncate(MAX_GONE_RUNS);
+    }
+
+    pub fn handed_over(&self) -> Vec<NodeId> {
+        self.handed_over.iter().copied().collect()
+    }
+
+    /// Takes runs that another member knows to have handed over. Only absent ones are kept, or old runs would displace
+    /// recent ones.
+    pub fn confirm_handovers(&mut self, runs: &[NodeId]) -> Returned {
+        let mut returned = Returned::NoneThatMissedBinds;
+        for &run in runs {
+            let Some(absent) = self.absent.iter().find(|absent| absent.run == run) else { continue };
+            if absent.is_cut_off && absent.has_missed_binds {
+                returned = Returned::HavingMissedBinds;
+            }
+            self.note_handed_over(run);
+        }
+        returned
+    }
+
+    /// Returns the absent runs about which the other members should be asked now.
+    ///
+    /// A run that is still connected announces its handover itself. The interval doubles, because a run that has crashed
+    /// stays absent.
+    pub fn begin_inquiry(&mut self, now: u64) -> Option<Vec<NodeId>> {
+        let gone = self.absent.iter().filter(|absent| !self.leaving.contains(&absent.run));
+        let absent_since = gone.clone().map(|absent| absent.counted_until).max()?;
+        if now.saturating_sub(self.asked_at) < self.asked_at.saturating_sub(absent_since) {
+            return None;
+        }
+        self.asked_at = now;
+        Some(gone.map(|absent| absent.run).collect())
     }
 
     pub fn note_loss(&mut self, at: u64) {
@@ -119,12 +167,18 @@ impl Continuity {
                 name: None,
                 counted_until: now.saturating_sub(age),
                 has_missed_binds: false,
+                is_cut_off: false,
             });
         }
     }
 
     fn note_absent(&mut self, absent: Absent) {
         if self.present.contains_key(&absent.run) || self.handed_over.contains(&absent.run) {
+            return;
+        }
+        // Members that leave together each name all others. Duplicates would overflow the list, which counts as a loss.
+        if let Some(known) = self.absent.iter_mut().find(|known| known.run == absent.run) {
+            known.counted_until = known.counted_until.max(absent.counted_until);
             return;
         }
         self.absent.push_back(absent);
@@ -141,7 +195,8 @@ mod tests {
     use super::*;
 
     fn sees(continuity: &mut Continuity, runs: &[(u64, &str)], now: u64) -> Option<u64> {
-        continuity.note_members(runs.iter().map(|&(run, name)| (NodeId(run), name.to_owned())).collect(), now);
+        let present = runs.iter().map(|&(run, name)| (NodeId(run), name.to_owned())).collect();
+        continuity.note_members(present, BTreeSet::new(), now);
         continuity.lost_at()
     }
 
@@ -170,5 +225,72 @@ mod tests {
         heir.inherit(leaver.ages(100), 5_100);
         heir.note_handed_over(NodeId(2));
         assert_eq!((heir.began(), heir.lost_at()), (5_000, Some(5_020)));
+    }
+
+    #[test]
+    fn another_member_confirms_a_handover_but_not_a_crash() {
+        let mut witness = Continuity::new(0);
+        [2, 3].into_iter().for_each(|run| witness.note_handed_over(NodeId(run)));
+        let mut own = Continuity::new(0);
+        sees(&mut own, &[(1, "crashes"), (2, "leaves")], 10);
+        sees(&mut own, &[(2, "leaves")], 20);
+        assert_eq!(sees(&mut own, &[], 30), Some(30));
+        own.confirm_handovers(&witness.handed_over());
+        assert_eq!((own.lost_at(), own.handed_over()), (Some(20), vec![NodeId(2)]));
+    }
+
+    #[test]
+    fn inquiries_become_rarer_until_another_member_is_absent() {
+        let inquiries = |own: &mut Continuity, from, to| -> Vec<u64> {
+            (from..to).filter(|now| own.begin_inquiry(*now).is_some()).collect()
+        };
+        let mut own = Continuity::new(0);
+        sees(&mut own, &[(1, "a"), (2, "b")], 0);
+        assert!(inquiries(&mut own, 0, 100).is_empty());
+        sees(&mut own, &[(2, "b")], 100);
+        assert_eq!(inquiries(&mut own, 101, 200), [101, 102, 104, 108, 116, 132, 164]);
+        sees(&mut own, &[], 200);
+        assert_eq!(inquiries(&mut own, 201, 205), [201, 202, 204]);
+        own.confirm_handovers(&[NodeId(1), NodeId(2)]);
+        assert!(inquiries(&mut own, 205, 1_000).is_empty());
+    }
+
+    /// Returns a member that has seen these others join and say goodbye.
+    fn after_goodbyes(runs: impl Iterator<Item = u64>) -> Continuity {
+        let leaving: BTreeSet<NodeId> = runs.map(NodeId).collect();
+        let mut own = Continuity::new(0);
+        own.note_members(leaving.iter().map(|run| (*run, run.0.to_string())).collect(), BTreeSet::new(), 0);
+        own.note_members(BTreeMap::new(), leaving, 10);
+        own
+    }
+
+    #[test]
+    fn nobody_is_asked_about_a_member_that_is_still_connected() {
+        let mut own = after_goodbyes(1..=1);
+        assert_eq!(own.begin_inquiry(20), None);
+        sees(&mut own, &[], 30);
+        assert_eq!(own.begin_inquiry(40), Some(vec![NodeId(1)]));
+    }
+
+    #[test]
+    fn only_a_member_that_was_cut_off_has_missed_binds_before_its_handover() {
+        let mut own = after_goodbyes(1..=1);
+        sees(&mut own, &[(2, "cut off")], 20);
+        sees(&mut own, &[], 30);
+        own.note_untold_binds();
+        assert_eq!(own.confirm_handovers(&[NodeId(1)]), Returned::NoneThatMissedBinds);
+        assert_eq!(own.confirm_handovers(&[NodeId(2)]), Returned::HavingMissedBinds);
+    }
+
+    #[test]
+    fn members_that_leave_together_leave_no_gap() {
+        for leavers in [9, 199] {
+            let mut heir = after_goodbyes(1..=leavers);
+            for leaver in 1..=leavers {
+                heir.inherit(after_goodbyes((1..=leavers).filter(|run| *run != leaver)).ages(20), 20);
+            }
+            (1..=leavers).for_each(|run| heir.note_handed_over(NodeId(run)));
+            assert_eq!(heir.lost_at(), None, "{leavers}");
+        }
     }
 }

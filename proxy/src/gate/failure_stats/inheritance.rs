@@ -1,6 +1,6 @@
 //! Lets the statistics outlive the process: at another member, or in the state file of a single proxy.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -106,8 +106,12 @@ impl Gate {
         stats.restored_since.lock().unwrap_or(Date::of(Duration::from_millis(stats.started.max(lost_at))))
     }
 
-    pub fn note_members(&self, present: BTreeMap<NodeId, String>) {
-        let returned = self.failure_stats.continuity.lock().note_members(present, self.unix_milliseconds());
+    pub fn note_members(&self, present: BTreeMap<NodeId, String>, leaving: BTreeSet<NodeId>) {
+        let returned = self.failure_stats.continuity.lock().note_members(present, leaving, self.unix_milliseconds());
+        self.note_returned(returned);
+    }
+
+    fn note_returned(&self, returned: Returned) {
         if returned == Returned::HavingMissedBinds {
             self.joint_lockouts().note_dropped(self.time.now());
         }
@@ -120,6 +124,20 @@ impl Gate {
 
     pub fn note_handed_over(&self, run: NodeId) {
         self.failure_stats.continuity.lock().note_handed_over(run);
+    }
+
+    pub fn handed_over_runs(&self) -> Vec<NodeId> {
+        self.failure_stats.continuity.lock().handed_over()
+    }
+
+    pub fn confirm_handovers(&self, runs: &[NodeId]) {
+        let returned = self.failure_stats.continuity.lock().confirm_handovers(runs);
+        self.note_returned(returned);
+    }
+
+    /// Returns the absent runs about which the other members should be asked now.
+    pub fn begin_handover_inquiry(&self) -> Option<Vec<NodeId>> {
+        self.failure_stats.continuity.lock().begin_inquiry(self.unix_milliseconds())
     }
 
     /// Returns all statistics, the most important first. This member no longer shows them, or they would count twice.

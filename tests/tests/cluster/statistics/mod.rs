@@ -1,6 +1,7 @@
 //! What the help desk knows outlives the members that have counted it, and a loss is admitted.
 
 mod caveats;
+mod missed_handover;
 mod site;
 
 use std::thread::sleep;

@@ -109,10 +109,8 @@ impl Site {
         total["refused"].as_u64().unwrap() + total["forwarded"].as_u64().unwrap()
     }
 
-    /// Returns `countedSince` in seconds since 1970.
     pub(super) fn counted_since(&self) -> i64 {
-        let since = self.report()["countedSince"].take();
-        process::run(Command::new("date").args(["+%s", "--date", since.as_str().unwrap()])).trim().parse().unwrap()
+        counted_since(&self.report())
     }
 
     pub(super) fn explain(&self, dn: &str) -> Value {
@@ -131,4 +129,10 @@ impl Site {
 
 fn report(member: &Proxy) -> Value {
     serde_json::from_str(&member.get("/api/v1/report").unwrap().1).unwrap()
+}
+
+/// Returns `countedSince` in seconds since 1970.
+pub(super) fn counted_since(report: &Value) -> i64 {
+    let since = report["countedSince"].as_str().unwrap();
+    process::run(Command::new("date").args(["+%s", "--date", since])).trim().parse().unwrap()
 }

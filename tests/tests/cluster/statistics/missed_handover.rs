@@ -1,0 +1,51 @@
+//! A member that was not connected to a leaving one does not take its handover for a crash.
+
+use std::thread::sleep;
+
+use bindproxy_tests::lab::Lab;
+use bindproxy_tests::lab::device::login;
+use bindproxy_tests::wait;
+use serde_json::Value;
+
+use super::site::{INVALID_CREDENTIALS, counted_since};
+use super::{A_WHILE, is_as_early};
+use crate::fixture::{SOON, plan, slapd};
+
+const UNAWARE: usize = 0;
+const HEIR: usize = 1;
+const LEAVER: usize = 2;
+
+fn report(lab: &Lab) -> Value {
+    lab.pod(UNAWARE).ask_api("/api/v1/report")
+}
+
+/// Returns the cluster after the leaver has ended out of one member's reach, and the start of its statistics.
+fn after_a_missed_handover(user: &str) -> (Lab, i64) {
+    let mut lab = Lab::start(&plan(3));
+    let began = counted_since(&report(&lab));
+    let dn = slapd().add_user(user, "right");
+    (0..5).for_each(|_| assert_eq!(login(lab.pod(LEAVER), &dn, "old").0, INVALID_CREDENTIALS));
+    sleep(A_WHILE);
+    lab.part(&[UNAWARE], &[LEAVER]);
+    for pod in lab.some(&[UNAWARE, LEAVER]) {
+        wait::until_true("the partition", SOON, || pod.links("in") == 1.0 && pod.links("out") == 1.0);
+    }
+    sleep(A_WHILE);
+    assert!(lab.pod_mut(LEAVER).stop().success());
+    (lab, began)
+}
+
+#[test]
+fn the_member_asks_the_heir() {
+    let (lab, began) = after_a_missed_handover("heir-stays");
+    wait::until_true("a report without a gap", SOON, || is_as_early(counted_since(&report(&lab)), began));
+    assert_eq!(report(&lab)["total"]["refused"], 4);
+}
+
+#[test]
+fn an_heir_that_leaves_tells_the_member() {
+    let (mut lab, began) = after_a_missed_handover("heir-leaves");
+    assert!(lab.pod_mut(HEIR).stop().success());
+    assert!(is_as_early(counted_since(&report(&lab)), began));
+    assert_eq!(report(&lab)["total"]["refused"], 4);
+}
