@@ -86,6 +86,9 @@ fn without_the_api_server_everybody_serves() {
         logins.expect_only(0);
         assert_eq!(slapd.failures(&phone), 1, "slapd's own counter after {storm}");
         assert_eq!(slapd.binds(&phone), 1, "binds in slapd's log after {storm}");
+
+        // Its caches can be stale for minutes after the outage, and the next test's Services would get no endpoints.
+        stop(CONTROL_PLANE, "kube-controller-manager", "TERM").start();
     });
 }
 
