@@ -17,7 +17,7 @@ use super::{Config, RelayTlsMode, Seconds, UpstreamTlsMode, brief};
 pub struct ConfigHash(String);
 
 /// The number of releases before this one. It tells the operator which fields a pod knows.
-pub const CONFIG_SCHEMA: u32 = 11;
+pub const CONFIG_SCHEMA: u32 = 12;
 
 /// 64 bits are enough to tell configurations apart. The hash does not protect against forgery.
 const SHOWN_BYTES: usize = 8;

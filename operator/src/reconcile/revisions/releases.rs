@@ -28,6 +28,7 @@ const EARLIER_RELEASES: [(&str, &str); CONFIG_SCHEMA as usize] = [
     ("3f1c207", include_str!("fields/3f1c207.txt")),
     ("a393cdd", include_str!("fields/a393cdd.txt")),
     ("cc9098f", include_str!("fields/cc9098f.txt")),
+    ("7139fc5", include_str!("fields/7139fc5.txt")),
 ];
 
 /// The first releases do not report their schema.
@@ -55,6 +56,11 @@ impl Release {
     pub const FIRST_WITH_SIDECARS: Self = Self::Earlier(10);
 
     pub fn named(name: &str) -> Option<Self> {
+        // Until the version is raised, this build shares it with the newest release. It must still recognize its own
+        // annotation, or it would write that annotation again in every reconcile.
+        if name == env!("CARGO_PKG_VERSION") {
+            return Some(Self::Own);
+        }
         // An operator notes its own release by its version. Those of d4ffb41 and d04a818 both have 0.1.0. Taking it for
         // the later one refuses only the fields that neither knows, until a pod answers.
         let name = match name {
@@ -66,10 +72,10 @@ impl Release {
             "0.6.0" => "3f1c207",
             "0.7.0" => "a393cdd",
             "0.8.0" => "cc9098f",
+            "0.9.0" => "7139fc5",
             other => other,
         };
-        let earlier = EARLIER_RELEASES.iter().position(|(known, _)| *known == name).map(Self::Earlier);
-        earlier.or_else(|| (name == env!("CARGO_PKG_VERSION")).then_some(Self::Own))
+        EARLIER_RELEASES.iter().position(|(known, _)| *known == name).map(Self::Earlier)
     }
 
     pub fn noted_on(config_map: &ConfigMap) -> Option<Self> {

@@ -220,6 +220,7 @@ fn the_schema_or_else_the_hash_of_a_pod_tells_its_release() {
     let releases: Vec<_> = hashes.chain(["other"]).map(|hash| release(None, hash)).collect();
     assert_eq!(releases, ["e53b5ad", "a7f345f", "d4ffb41", "none"].map(Release::named));
     assert_eq!(release(Some(3), configuration.hash.as_str()), Release::named("d04a818"));
+    assert_eq!(release(Some(11), configuration.hash.as_str()), Release::named("7139fc5"));
     for schema in [config::CONFIG_SCHEMA, config::CONFIG_SCHEMA + 1] {
         assert_eq!(release(Some(schema), configuration.hash.as_str()), Some(Release::Own));
     }
