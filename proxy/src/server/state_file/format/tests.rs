@@ -160,6 +160,7 @@ fn the_files_of_all_releases_keep_the_passwords_of_names_in_each_script() {
         (true, of!("3f1c207", 1_798_786_573_150)),
         (true, of!("a393cdd", 1_798_865_966_150)),
         (true, of!("cc9098f", 1_798_948_717_119)),
+        (true, of!("7139fc5", 1_799_100_962_033)),
     ] {
         assert_eq!(cache.export(0, 1_000, now).facts.len(), facts.len());
         for user in ["Olga", "Özlem", "Иван Петров", "Ann  Lee"] {
