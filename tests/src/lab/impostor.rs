@@ -31,6 +31,8 @@ pub struct Impostor {
     pub hello: Hello,
     /// Works with the other side's hashing keys, whatever `hello` says.
     pub adopts_keys: bool,
+    /// Raw bytes that follow its greeting when a member dials it.
+    pub after_hello: Vec<u8>,
 }
 
 /// What was received on one connection.
@@ -97,6 +99,7 @@ impl Impostor {
                 port: 9,
             },
             adopts_keys: false,
+            after_hello: Vec::new(),
         }
     }
 
@@ -167,7 +170,9 @@ impl Impostor {
                     if self.adopts_keys {
                         mine.keys = theirs.keys;
                     }
-                    say(stream, &[Message::Hello(mine)])
+                    say(stream, &[Message::Hello(mine)])?;
+                    stream.write_all(&self.after_hello)?;
+                    stream.flush()
                 }
                 // Answers pings like a real member.
                 Message::Ping { now, number } => {
