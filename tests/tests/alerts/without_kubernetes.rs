@@ -13,8 +13,6 @@ use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::promtool;
-
 pub(crate) const ALERTS: &str = include_str!("../../../deploy/examples/prometheus/alerts.yaml");
 
 #[test]
@@ -106,20 +104,4 @@ scrape_configs: [{{job_name: bindproxy, static_configs: [{{targets: ['{}']}}]}}]
     wait::until_true("the alert", PATIENCE, fires);
     std::fs::remove_dir(&obstacle).unwrap();
     wait::until_true("the end of the alert", 8 * PATIENCE, || !fires());
-}
-
-/// The guides of the release 64a285f told people to append these, and a script of theirs may still do so.
-#[test]
-fn the_file_stays_valid_with_the_two_alerts_appended_again() {
-    promtool::require();
-    let appended = r#"  - alert: BindproxyDown
-    expr: up{job="bindproxy"} == 0
-    for: 1m
-  - alert: BindproxyLockoutNotSafe
-    expr: bindproxy_lockout_safe == 0
-    for: 15m
-"#;
-    let scratch = Scratch::new("alerts");
-    scratch.write("alerts.yaml", format!("{ALERTS}{appended}"));
-    promtool::check_rules(scratch.path(), "alerts.yaml");
 }

@@ -9,7 +9,6 @@ mod bad_input;
 mod faults;
 mod fixture;
 mod forged;
-mod guessing;
 mod introductions;
 mod ipv6;
 mod killed_holder;

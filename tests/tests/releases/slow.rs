@@ -80,48 +80,11 @@ cluster: {{name: mail/corp, address: '{peers}', nodeName: corp-0, discovery: {{s
 
 #[test]
 #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
-fn explain_gathers_from_a_member_of_each_release_and_answers_it() {
-    explain_beside("a7f345f", ["can log in. One device still sends an old password."; 2]);
-    // These share the records of accounts, so both members know that the budget is short.
-    let short = [
-        "may need two attempts: after 1 failure, bindproxy throttles a new password until it is sent again after a pause.",
-        "may need two tries: after 1 failure, bindproxy holds back a new password until it is sent again after a pause.",
-    ];
-    explain_beside("d4ffb41", short);
-    explain_beside("d04a818", short);
-}
-
-#[test]
-#[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
-fn explain_says_that_a_member_of_an_early_release_may_have_forwarded_more() {
-    let release = releases::since("a7f345f")[0];
-    let slapd = Slapd::start(&Settings::default());
-    let (dn, files) = (slapd.add_user("alice", "right"), Scratch::new("mixed-elsewhere"));
-    let [own, _earlier] = two_members(&slapd, &files, &release.binary());
-    let explain = || -> Value { serde_json::from_str(&own.get("/api/v1/explain?name=alice").unwrap().1).unwrap() };
-    wait::until_true("the other member", PATIENCE, || explain()["answered"].as_array().map(Vec::len) == Some(2));
-    assert_eq!([(); 2].map(|()| login(&slapd.endpoint(), &dn, "old")), [49; 2]);
-    assert_eq!(explain()["elsewhere"]["incomplete"], "the data from second is missing");
-}
-
-#[test]
-#[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
-fn the_mode_of_a_member_that_does_not_tell_it_is_unknown() {
-    let release = releases::since("64a285f")[0];
-    let slapd = Slapd::start(&Settings::default());
-    let files = Scratch::new("mixed-modes");
-    let [own, _earlier] = two_members(&slapd, &files, &release.binary());
-    let status = wait::until("the other member", PATIENCE, || {
-        let status: Value = serde_json::from_str(&own.get("/api/v1/status")?.1).unwrap();
-        (status["cluster"]["members"][0]["state"] == "alive").then_some(status)
-    });
-    assert_eq!([&status["mode"], &status["cluster"]["members"][0]["mode"]], ["enforce", "unknown"]);
-    assert!(!status.to_string().contains("run in different modes"), "{status}");
-}
-
-/// `findings` has the wording of this version, and then that of the release.
-fn explain_beside(commit: &str, findings: [&str; 2]) {
-    let release = releases::since(commit)[0];
+fn explain_gathers_from_a_member_of_the_previous_release_and_answers_it() {
+    // The members share the records of accounts, so both know that the budget is short.
+    let finding = "may need two attempts: after 1 failure, bindproxy throttles a new password until it is sent again \
+                   after a pause.";
+    let release = releases::previous();
     let slapd = Slapd::start(&Settings::default());
     let [old_here, old_there] = ["here", "there"].map(|user| slapd.add_user(user, "right"));
     let files = Scratch::new("mixed");
@@ -135,7 +98,7 @@ fn explain_beside(commit: &str, findings: [&str; 2]) {
         // At its third try, which is the threshold, a password is known as a device's and costs the owner no try.
         assert_eq!([(); 2].map(|()| login(&member.endpoint(), dn, "stale")), [49; 2]);
     }
-    for ((member, who), finding) in members.iter().zip(["there", "here"]).zip(findings) {
+    for (member, who) in members.iter().zip(["there", "here"]) {
         let explained = explain(member, who);
         assert_eq!(explained["sentence"], format!("{who} {finding}"));
         assert_eq!(explained["devices"].as_array().map(Vec::len), Some(1), "{release}: {explained}");

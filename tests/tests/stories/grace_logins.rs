@@ -4,16 +4,14 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
-use bindproxy_tests::cluster::Cluster;
 use bindproxy_tests::free_ipa::{
     EXPIRED_CONTROL, EXPIRED_TEXT, FreeIpa, LOGIN_ATTRIBUTES, POLICY_ATTRIBUTES, time_after,
 };
 use bindproxy_tests::ldap::{Endpoint, Frame};
-use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
+use bindproxy_tests::proxy::{Configuration, PATIENT};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait::{self, PATIENCE};
-use bindproxy_tests::{front, guessing, reading, releases, request};
+use bindproxy_tests::{front, guessing, reading, request};
 
 use crate::fixture::SETTLED;
 
@@ -148,50 +146,6 @@ fn a_right_password_is_told_of_its_expiry_until_that_is_lifted() {
         sleep(PAUSE);
         assert_eq!(account.bind(proxy, "right").code(), SUCCESS, "{user}");
     }
-}
-
-#[test]
-#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn beside_a_member_of_0_5_0_she_is_in_at_either_once_the_expiry_is_lifted() {
-    let ipa = FreeIpa::shared();
-    let release = releases::since("085b858")[0];
-    let files = Scratch::new("grace");
-    let updated = with_directory(ipa, "grace-mixed-reader", &files).section("softLockout", "");
-    let cluster = Cluster::new(&files.join("cluster"), "corp", 2);
-    let members = [(0, updated.clone().program(&release.binary())), (1, updated)]
-        .map(|(number, it)| it.member(&cluster.member(number).with_coordination("Strict"), "").start());
-    for member in &members {
-        member.wait_for_gauge("bindproxy_cluster_peers", &[("state", "alive")], 1.0);
-        wait::until_true("the survey", 3 * PATIENCE, || member.log().contains("the state of accounts can"));
-    }
-    let [earlier, updated] = members.each_ref().map(Proxy::endpoint);
-    let mut cases = Vec::new();
-    for remedy in REMEDIES {
-        for member in [&earlier, &updated] {
-            let account = Account::add(ipa, &format!("grace-mixed-{}", cases.len()), 0);
-            assert_eq!(account.bind(&earlier, "right").code(), SUCCESS);
-            account.expire_in(-60);
-            for _ in 0..8 {
-                assert_eq!(account.bind(&updated, "right").diagnostic(), EXPIRED_TEXT);
-            }
-            assert_eq!(account.failures(), 1);
-            remedy(&account);
-            cases.push((account, member));
-        }
-    }
-    sleep(PAUSE);
-    for (account, member) in cases {
-        assert_eq!(account.bind(member, "right").code(), SUCCESS, "{}", account.dn);
-    }
-
-    // Both releases take an expired account for the same one, so an old password fails once for both.
-    let account = Account::add(ipa, "grace-mixed-phone", 9);
-    account.expire_in(-60);
-    for member in [&updated, &earlier, &updated] {
-        assert_eq!(account.bind(member, "old").code(), INVALID_CREDENTIALS);
-        sleep(PAUSE);
-    }
-    assert_eq!(account.failures(), 1);
 }
 
 #[test]

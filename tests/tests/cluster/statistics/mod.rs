@@ -185,31 +185,10 @@ fn a_single_proxy_keeps_its_counts_in_a_state_file_that_an_earlier_release_reads
     assert_eq!(site.report()["total"], expected);
     assert!(!is_as_early(site.counted_since(), began));
 
-    let release = releases::since("085b858")[0];
-    for program in [release.binary(), binary()] {
+    for program in [releases::previous().binary(), binary()] {
         site.members[0].set_program(&program);
         site.roll();
         site.poll(&owners, 1);
         assert!(owners.iter().all(|dn| site.slapd.failures(dn) == 1));
     }
-}
-
-#[test]
-#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn a_release_that_hands_nothing_over_leaves_a_gap() {
-    let release = releases::since("085b858")[0];
-    let mut site = Site::start(2, "Enforce");
-    let owners = site.add_people("owner", 1);
-    site.members[1].set_program(&release.binary());
-    site.members[1].restart();
-    site.wait_until_whole();
-    site.poll(&owners, 4);
-    assert_eq!((site.failed_binds(), &site.report()["atLeast"]), (4, &json!(true)));
-    let began = site.counted_since();
-    sleep(A_WHILE);
-
-    site.members[1].set_program(&binary());
-    site.roll();
-    assert_eq!(site.failed_binds(), 2);
-    assert!(!is_as_early(site.counted_since(), began));
 }

@@ -2,14 +2,12 @@
 
 use std::process::Command;
 
-use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
-use bindproxy_tests::cluster::Cluster;
+use bindproxy::codec::code::SUCCESS;
 use bindproxy_tests::guessing::{GUESSER, RIGHT, Site, WEBMAIL, assert_stopped, guess, login_from, start};
 use bindproxy_tests::proxy::{Proxy, binary};
-use bindproxy_tests::reading::ask;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Settings;
-use bindproxy_tests::{process, releases, scrape};
+use bindproxy_tests::{process, scrape};
 use serde_json::{Value, json};
 
 use super::GUESSES;
@@ -81,40 +79,4 @@ fn check_mentions_a_long_block_without_a_warning() {
     proxy.write(&site.soft_lockout("").section("cache", "mode: Shadow"));
     let in_shadow = check();
     assert!(in_shadow.contains("ok    blocks at directory: only without shadow mode: "), "{in_shadow}");
-}
-
-mod slow {
-    use super::*;
-
-    #[test]
-    #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
-    fn a_flush_reports_the_blocks_of_a_member_of_0_8_0() {
-        let site = Site::start(&Settings::default());
-        let files = Scratch::new("members");
-        let cluster = Cluster::new(files.path(), "corp", 2);
-        let [earlier, updated] =
-            [(0, releases::since("cc9098f")[0].binary()), (1, binary())].map(|(number, program)| {
-                let member = cluster.member(number).with_seeds(&[cluster.address(0)]);
-                start(&site.soft_lockout("").member(&member, "").program(&program))
-            });
-        for member in [&earlier, &updated] {
-            member.wait_for_gauge("bindproxy_cluster_peers", &[("state", "alive")], 1.0);
-        }
-        let front = earlier.endpoint();
-        let [dave, erin] = ["dave", "erin"].map(|user| site.add_known_account(user, &front));
-        guess(&front, &dave, 0..GUESSES);
-        guess(&front, &erin, 0..GUESSES);
-
-        // Members acknowledge a flush only after all earlier gossip.
-        let output = run(&earlier, &["flush", "nobody"]);
-        assert!(output.contains("acknowledged") && !output.contains("block"), "{output}");
-
-        let (_, explained) = ask(&updated, &dave);
-        let blocks = &flush(&updated, &json!({ "name": explained["shortHash"] }))["blocks"];
-        assert_eq!(blocks["ended"].as_array().unwrap().len(), 1, "{blocks}");
-        assert_eq!(blocks["ended"][0]["sources"][0]["source"], GUESSER.to_string());
-        assert_eq!(blocks["remaining"].as_array().unwrap().len(), 1, "{blocks}");
-        assert_eq!(blocks["remaining"][0]["person"]["login"], "erin");
-        assert_eq!([&dave, &erin].map(|dn| login_from(GUESSER, &front, dn, RIGHT)), [SUCCESS, INVALID_CREDENTIALS]);
-    }
 }

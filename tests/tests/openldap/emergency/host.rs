@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::path::Path;
 use std::process::Command;
 
 use bindproxy_tests::init::server;
@@ -34,9 +33,9 @@ impl Host {
     }
 
     /// Runs `init` of `program`.
-    pub(super) fn after_init(program: &Path, slapd: &Slapd) -> Self {
+    pub(super) fn after_init(slapd: &Slapd) -> Self {
         let host = Self::empty();
-        let mut init = Command::new(program);
+        let mut init = Command::new(binary());
         init.current_dir(host.folder.path()).env(PATIENT_READS_VARIABLE, "1").arg("init").args(server(&slapd.ldaps()));
         process::run(init.arg(format!("--listen={}", host.listener)).arg(format!("--admin-listen={}", host.admin)));
         host

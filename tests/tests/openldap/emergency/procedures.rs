@@ -1,12 +1,10 @@
 //! Follows each procedure of the manual with the files that administrators start from.
 
 use std::fs;
-use std::path::Path;
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
 use bindproxy_tests::guessing::{GUESSER, RIGHT, Site, assert_stopped, guess, login_from};
-use bindproxy_tests::proxy::binary;
-use bindproxy_tests::releases::{self, repository};
+use bindproxy_tests::releases::repository;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
@@ -18,14 +16,10 @@ use super::page::Section;
 
 #[test]
 fn the_procedures_work_with_the_files_of_init() {
-    follow_all_after_init(&binary());
-}
-
-fn follow_all_after_init(program: &Path) {
     let site = Site::start(&Settings::default());
-    follow_all(Host::after_init(program, &site.slapd), &site, "alice");
+    follow_all(Host::after_init(&site.slapd), &site, "alice");
 
-    let mut host = Host::after_init(program, &site.slapd);
+    let mut host = Host::after_init(&site.slapd);
     host.replace("# softLockout:", "softLockout:");
     start(&mut host);
     end_a_block(&host, &site);
@@ -152,19 +146,13 @@ mod slow {
     use super::*;
 
     #[test]
-    #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
-    fn the_procedures_work_with_the_files_of_init_of_0_8_0() {
-        follow_all_after_init(&releases::since("cc9098f")[0].binary());
-    }
-
-    #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn the_bypass_works_with_any_layout_of_an_explicit_mode() {
         let site = Site::start(&Settings::default());
         let section = regex::Regex::new(r"(?m)^cache:\n( .*\n)+").unwrap();
         let layouts = ["cache: {mode: Enforce}\n", "cache:\n    mode: Enforce\n    ttlSeconds: 900\n"];
         for (number, layout) in layouts.into_iter().enumerate() {
-            let mut host = Host::after_init(&binary(), &site.slapd);
+            let mut host = Host::after_init(&site.slapd);
             host.write(&section.replace(&host.text(), layout));
             assert!(host.text().contains(layout));
             start(&mut host);

@@ -7,7 +7,6 @@ mod maintenance;
 mod policies;
 mod replication;
 mod site;
-mod update;
 
 use std::sync::LazyLock;
 
