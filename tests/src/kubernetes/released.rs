@@ -5,10 +5,13 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use bindproxy::config::CONFIG_SCHEMA;
+
 use crate::process;
 use crate::releases::Release;
 use crate::scratch::Scratch;
 
+use super::Pod;
 use super::cluster::{cluster, repository};
 
 /// Gives `localhost/bindproxy:RELEASE` to the nodes.
@@ -30,6 +33,12 @@ pub fn chart(release: Release, scratch: &Scratch) -> PathBuf {
         fs::write(path, release.bytes(&file)).expect("write a file of the chart");
     }
     scratch.join(CHART)
+}
+
+/// Returns false for a pod of this build. The version does not tell, because this build may have that of the release.
+pub fn runs_earlier_release(pod: &Pod) -> bool {
+    let schema = pod.statusz()["configSchema"].as_u64().expect("the schema of the pod's configuration");
+    schema < u64::from(CONFIG_SCHEMA)
 }
 
 fn load(release: Release, name: &str, program: &Path) {

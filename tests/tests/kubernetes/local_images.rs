@@ -9,7 +9,7 @@ use bindproxy_tests::process;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// The suite's installation names its tags, as deploy/local-images.yaml did up to 0.4.0.
+/// The suite's installation names its tags, and the upgrade must replace them.
 #[test]
 fn the_upgrade_of_the_manual_changes_both_images() {
     with_namespace("local-images", |_| {

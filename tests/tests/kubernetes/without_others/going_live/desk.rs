@@ -42,10 +42,22 @@ impl Desk {
     }
 
     /// Makes `~/bindproxy` what the guide needs of a clone of `release`, after `make images`.
+    ///
+    /// The guide tags images with the version, and this checkout may still have that of the release. The clone's version
+    /// therefore ends with the commit, or the update would replace no pod.
     pub(super) fn check_out(&self, release: Release) {
         let clone = &self.earlier_clone;
-        released::chart(release, clone);
-        clone.write("Cargo.toml", release.file("Cargo.toml"));
+        let manifest = release.file("Cargo.toml");
+        let version = manifest.lines().find_map(|line| line.strip_prefix("version = ")).expect("a version");
+        let version = version.trim_matches('"');
+        let marked = format!("{version}-{release}");
+        let chart = released::chart(release, clone).join("Chart.yaml");
+        let description = fs::read_to_string(&chart).expect("read Chart.yaml");
+        fs::write(&chart, description.replace(version, &marked)).expect("write Chart.yaml");
+        clone.write(
+            "Cargo.toml",
+            manifest.replace(&format!("\nversion = \"{version}"), &format!("\nversion = \"{marked}")),
+        );
         fs::create_dir(clone.join("deploy")).expect("make a folder");
         let script = clone.write("deploy/project.sh", release.file("deploy/project.sh"));
         process::run(Command::new("chmod").arg("+x").arg(script));

@@ -18,7 +18,9 @@ use bindproxy_tests::kubernetes::cluster::repository;
 use bindproxy_tests::kubernetes::kubectl::must;
 use bindproxy_tests::kubernetes::network::Name;
 use bindproxy_tests::kubernetes::registry::Registry;
-use bindproxy_tests::kubernetes::{Namespace, alone_with_namespace, cluster, definitions, figures, installation};
+use bindproxy_tests::kubernetes::{
+    Namespace, alone_with_namespace, cluster, definitions, figures, installation, released,
+};
 use bindproxy_tests::ports;
 use bindproxy_tests::releases::{self, Release};
 use bindproxy_tests::slapd::Slapd;
@@ -149,9 +151,8 @@ impl Guide<'_> {
 
     fn update(&self) {
         let proxies = self.namespace.proxies("corp");
-        let versions = || proxies.pods().iter().map(|pod| pod.statusz()["version"].clone()).collect::<Vec<_>>();
-        let before = versions();
-        assert!(before.iter().all(|version| version != VERSION), "raise the version after a release: {before:?}");
+        let earlier = || proxies.pods().iter().map(released::runs_earlier_release).collect::<Vec<_>>();
+        assert_eq!(earlier(), [true; 3]);
         self.desk.check_out_present();
         self.desk.run("skopeo copy");
         let statuses = intranet::logins_during(&intranet::pods(self.namespace), || {
@@ -159,7 +160,7 @@ impl Guide<'_> {
             assert_eq!(printed.matches(&format!("\nbindproxy {VERSION}")).count(), 3, "{printed}");
             self.settle();
         });
-        assert_eq!(versions(), [VERSION; 3]);
+        assert_eq!(earlier(), [false; 3]);
         figures::record("going live: logins at Apache during the update", statuses.len() as f64, "");
         assert!(statuses.len() > 3 && statuses.iter().all(|status| status == "200"), "{statuses:?}");
         assert!(self.slapd.binds(&Slapd::dn("alice")) >= statuses.len(), "Apache has answered from a cache");

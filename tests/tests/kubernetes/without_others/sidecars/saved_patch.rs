@@ -1,4 +1,5 @@
-//! Upgrades the operator of 0.8.0 under running sidecars, and applies a Kustomize folder from that time again.
+//! Upgrades the operator of the previous release under running sidecars, and applies a Kustomize folder from that
+//! time again.
 
 use serde_json::Value;
 
@@ -29,8 +30,8 @@ const GENERATED_SECRET: &str = "secretGenerator:
     any(not(e2e_full), lacks = "history", lacks = "own_cluster", lacks = "injection"),
     ignore = "takes minutes, and needs the history of git and our own cluster, which must inject: make e2e-full"
 )]
-fn a_folder_from_0_8_0_survives_an_upgrade_a_rebuild_and_a_second_namespace() {
-    let release = releases::since("cc9098f")[0];
+fn a_folder_from_the_previous_release_survives_an_upgrade_a_rebuild_and_a_second_namespace() {
+    let release = releases::previous();
     let plugin = release.plugin();
     changing_the_release("sidecars-saved", |namespace| {
         install(release);
@@ -54,7 +55,7 @@ fn a_folder_from_0_8_0_survives_an_upgrade_a_rebuild_and_a_second_namespace() {
             wiki.prepare_for_apache();
             wiki.run("kubectl create configmap ldap-ca");
             apply_the_folder(&wiki, phone);
-            assert!(wiki.pods().iter().all(|pod| pod.statusz()["version"] == "0.8.0"));
+            assert!(wiki.pods().iter().all(released::runs_earlier_release));
             place.proxies("wiki").reason("Progressing", "False", "SidecarOutdated");
         }
         loads_a_change(&wiki);
@@ -115,12 +116,13 @@ fn upgrade(patched: &Wiki<'_>, release: Release) {
 
     let logins = logins_during(&both.map(Wiki::service), || {
         Helm::Four.release("upgrade", &chart(), &["--reset-then-reuse-values"]);
+        // Only the new operator has another default image.
+        patched.namespace.proxies("wiki").reason("Progressing", "False", "SidecarOutdated");
         for (wiki, progress) in both.into_iter().zip(["SidecarOutdated", "Complete"]) {
             let proxies = wiki.namespace.proxies("wiki");
-            proxies.until("the new operator", PATIENCE, || proxies.status().labeled_pods);
             assert_eq!(proxies.condition_now("Ready").unwrap().status, "True");
-            assert_eq!(proxies.condition_now("Progressing").unwrap().reason, progress);
             loads_a_change(wiki);
+            proxies.reason("Progressing", "False", progress);
         }
     });
     figures::record("sidecars: logins during the upgrade of the operator", logins.len() as f64, "");
