@@ -50,7 +50,6 @@ expect_file_to_be_active() {
   bindproxy status | grep "^configuration *$hash\$"
 }
 
-# The previous release does not say when it is ready.
 wait_until_ready() {
   timeout 30 sh -c 'until bindproxy status 2>&1 | grep -q "^state *ready"; do sleep 0.1; done'
 }

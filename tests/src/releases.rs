@@ -28,12 +28,6 @@ pub fn previous() -> Release {
     all().pop().expect("tests/releases lists a release")
 }
 
-/// Returns the release whose commit begins with `commit` and all later ones.
-pub fn since(commit: &str) -> Vec<Release> {
-    assert!(LIST.lines().any(|line| line.starts_with(commit)), "{commit} is not in tests/releases");
-    all().into_iter().skip_while(|release| !release.commit.starts_with(commit)).collect()
-}
-
 impl Release {
     pub fn commit(self) -> &'static str {
         self.commit

@@ -20,7 +20,7 @@ const USERS: [&str; 4] = ["olga", "Özlem Kaya", "Иван Петров", "ann  
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn from_each_release_and_back_each_password_fails_once_and_no_owner_is_refused() {
     // Each roll has a slapd and three members, and all at once would starve the other tests.
-    for some in releases::since("a7f345f").chunks(3) {
+    for some in releases::all().chunks(3) {
         thread::scope(|scope| {
             for &release in some {
                 let named = thread::Builder::new().name(format!("the roll from {release}"));

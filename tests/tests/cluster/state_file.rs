@@ -243,12 +243,11 @@ fn a_member_keeps_a_file_that_it_cannot_read_or_has_not_restored_yet() {
     assert_eq!(site.slapd.failures(&dn), 1);
 }
 
-/// The first release had no state file.
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_file_of_each_release_opens_whole_in_a_member_and_the_release_opens_the_members() {
     let site = Site::start(&Settings::default());
-    for release in releases::since("a7f345f") {
+    for release in releases::all() {
         let hosts = Hosts::new(&site, 0);
         let earlier = hosts.single().program(&release.binary());
         let single = earlier.start();

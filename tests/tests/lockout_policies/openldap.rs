@@ -61,14 +61,11 @@ fn one_hidden_attribute_fails_the_check_and_is_never_called_safe() {
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_access_rule_of_each_release_protects_and_passes_the_check() {
-    for release in releases::since("a7f345f") {
-        let manual = release.files_in("docs").into_iter().filter(|page| page.ends_with(".md"));
-        let manual: String = manual.map(|page| release.file(&page)).collect();
-        // After 0.4.0 the rule stands only in the guide, as LDIF with folded lines.
-        let unfolded = manual.replace(",\n ", ",");
-        let in_guide = unfolded.lines().filter_map(|line| line.strip_prefix("olcAccess: {0}"));
-        let mut lines = manual.lines().chain(in_guide);
-        let attributes = lines.find(|line| line.starts_with("to attrs=entry,")).expect("the rule");
+    for release in releases::all() {
+        // The guide has the rule as LDIF with folded lines.
+        let guide = release.file("docs/prepare-openldap.md").replace(",\n ", ",");
+        let mut rules = guide.lines().filter_map(|line| line.strip_prefix("olcAccess: {0}"));
+        let attributes = rules.find(|line| line.starts_with("to attrs=entry,")).expect("the rule");
         let rule = format!("{attributes} by dn.exact={} read by * break", Slapd::dn("reader"));
         let access = vec![rule, "to * by anonymous auth by * none".to_owned()];
         let global = "access to dn.base=\"\" by * read";

@@ -244,7 +244,7 @@ mod slow {
     #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
     fn each_release_and_this_build_read_each_other() {
         let slapd = Slapd::shared();
-        for release in releases::since("a7f345f") {
+        for release in releases::all() {
             let (site, mut names) = (Site::new(slapd), Vec::new());
             for program in [release.binary(), binary(), release.binary(), binary()] {
                 for user in ["olga", "Özlem", "Иван", "ann  lee"] {

@@ -10,8 +10,6 @@ use bindproxy_tests::releases::{self, Release, repository};
 
 use crate::hashes;
 
-/// The first release whose records and hashes are kept.
-const FIRST: &str = "a7f345f";
 const GOLDEN: &str = "proxy/tests/golden";
 
 /// Names a new folder, into which the tests write the fixtures of a new release: see CONTRIBUTING.md.
@@ -23,7 +21,7 @@ pub(crate) fn of_each_release(file: &str) -> Vec<(Release, String)> {
         let path = repository().join(GOLDEN).join(release.to_string()).join(file);
         (release, std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display())))
     };
-    releases::since(FIRST).into_iter().map(read).collect()
+    releases::all().into_iter().map(read).collect()
 }
 
 /// Returns the folder for the fixtures of a new release, if they are being recorded.
@@ -44,7 +42,7 @@ pub(crate) fn record(file: &str, contents: &[u8]) {
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_frames_of_each_release_decode_and_are_those_of_this_build() {
-    for release in releases::since(FIRST) {
+    for release in releases::all() {
         let files = release.files_in(&format!("{GOLDEN}/cluster-v1"));
         assert!(!files.is_empty(), "{release}");
         for file in files {
@@ -69,11 +67,19 @@ fn hashes_and_owners_are_those_of_each_release() {
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn no_golden_file_was_changed_since_it_was_written() {
-    let first = releases::since(FIRST)[0];
-    let changed = |how: &[&str]| {
+    let changed = |how: &[&str]| -> Vec<String> {
         let mut git = Command::new("git");
-        process::run(git.arg("-C").arg(repository()).args(how).args(["--name-only", "--diff-filter=MDR", "--", GOLDEN]))
+        git.arg("-C").arg(repository()).args(how);
+        let paths = process::run(git.args(["--name-only", "--no-renames", "--diff-filter=MD", "--", GOLDEN]));
+        paths.lines().filter(|path| !is_answer_of_unreleased_build(path)).map(str::to_owned).collect()
     };
-    assert_eq!(changed(&["log", "--format=%h", &format!("{}..", first.commit())]), "");
-    assert_eq!(changed(&["diff", "HEAD"]), "");
+    let since_first = format!("{}..", releases::all()[0].commit());
+    assert_eq!(changed(&["log", "--format=", &since_first]), Vec::<String>::new());
+    assert_eq!(changed(&["diff", "HEAD"]), Vec::<String>::new());
+}
+
+/// Of the builds before the first release, only the stored data is kept: their state files and keys.
+fn is_answer_of_unreleased_build(path: &str) -> bool {
+    let is_released = releases::all().iter().any(|release| path.starts_with(&format!("{GOLDEN}/{release}/")));
+    !is_released && (path.ends_with("/routes.json") || path.ends_with("/hashes.txt"))
 }

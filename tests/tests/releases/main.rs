@@ -10,7 +10,6 @@ mod hashes;
 mod names;
 mod narrowing;
 mod pinned;
-mod ranges;
 mod routes;
 mod schema;
 mod schemas;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bindproxy_operator::reconcile::outcome::ConditionType;
 use bindproxy_operator::reconcile::status::reasons;
-use bindproxy_tests::releases::{self, Release};
+use bindproxy_tests::releases;
 use regex::Regex;
 
 use crate::files::current;
@@ -13,15 +13,11 @@ type Names = BTreeSet<String>;
 
 fn assert_kept(path: &str, read: impl Fn(&str) -> Names, now: &Names) {
     for release in releases::all() {
-        assert_kept_since(release, path, &read, now);
+        let before = read(&release.file(path));
+        assert!(before.len() >= 5, "{path} of {release} has only {before:?}");
+        let lost: Vec<_> = before.difference(now).collect();
+        assert!(lost.is_empty(), "{path} of {release} has {lost:#?}");
     }
-}
-
-fn assert_kept_since(release: Release, path: &str, read: impl Fn(&str) -> Names, now: &Names) {
-    let before = read(&release.file(path));
-    assert!(before.len() >= 5, "{path} of {release} has only {before:?}");
-    let lost: Vec<_> = before.difference(now).collect();
-    assert!(lost.is_empty(), "{path} of {release} has {lost:#?}");
 }
 
 /// Returns the groups of each match, joined by blanks.
@@ -34,20 +30,11 @@ fn found(pattern: &str, text: &str) -> Names {
 }
 
 /// Lists each metric of docs/metrics.md with its kind, each of its labels, and each value of these.
-///
-/// Up to release 0.7.0, the page has a table row for each metric. Later releases have a section for each metric.
 fn metrics(page: &str) -> Names {
     let mut names = Names::new();
     let mut section = "";
     for line in page.lines() {
-        if line.starts_with("| `") {
-            let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-            let (metric, kind, labels) = (cells[1], cells[2], cells[3]);
-            names.insert(format!("{metric} {kind}"));
-            for label in labels.split("; ") {
-                add_label(&mut names, metric, label);
-            }
-        } else if let Some(metric) = line.strip_prefix("### ") {
+        if let Some(metric) = line.strip_prefix("### ") {
             section = metric;
         } else if let Some(kind) = line.strip_prefix("**Type:** ") {
             names.insert(format!("{section} {kind}"));
@@ -68,14 +55,11 @@ fn add_label(names: &mut Names, metric: &str, text: &str) {
 }
 
 #[test]
-fn both_layouts_of_the_metrics_page_yield_the_same_names() {
-    let table = "| `a` | counter | `op`: `bind`, `other`; `role`: its purpose | Text. |\n\
-                 | `b` | histogram |  | Text. |\n\n- `b`: 0.1, 1\n";
+fn the_metrics_page_yields_kinds_labels_and_values() {
     let sections = "### `a`\n\n**Type:** counter\n\nText.\n\n**Labels:**\n\n- `op`: `bind`, `other`\n\
                     - `role`: its purpose\n\n### `b`\n\n**Type:** histogram\n\nText.\n";
     let expected = ["`a` counter", "`a` `op`", "`a` `op` `bind`", "`a` `op` `other`", "`a` `role`", "`b` histogram"];
     let expected = Names::from(expected.map(str::to_owned));
-    assert_eq!(metrics(table), expected);
     assert_eq!(metrics(sections), expected);
 }
 
@@ -113,14 +97,5 @@ fn the_condition_reasons_of_each_release_still_exist() {
     });
     let now: Names = now.collect();
     let read = |page: &str| found("([A-Za-z]+)=(?:True|False|Unknown)/([A-Za-z]+)", page);
-    for release in releases::all() {
-        assert_kept_since(release, conditions_page(release), read, &now);
-    }
-}
-
-/// Releases up to 0.7.0 list the conditions on the troubleshooting page.
-fn conditions_page(release: Release) -> &'static str {
-    let page = "docs/conditions.md";
-    let has_page = release.files_in("docs").iter().any(|path| path == page);
-    if has_page { page } else { "docs/troubleshooting.md" }
+    assert_kept("docs/conditions.md", read, &now);
 }

@@ -70,14 +70,6 @@ fn absent_sections(path: &str, pointer: &str, value: &Value, schema: &Value) -> 
     found
 }
 
-/// The fields in `LACKING_IN_RELEASES` in `proxy/config/src/hash.rs`.
-fn left_out_of_hash(release: Release) -> &'static [&'static str] {
-    match release.to_string().as_str() {
-        "e53b5ad" => &[".limits.messageTimeoutSeconds: unknown"],
-        _ => &[],
-    }
-}
-
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_release_knows_each_field_that_is_written_or_hashed() {
@@ -90,7 +82,7 @@ fn the_release_knows_each_field_that_is_written_or_hashed() {
             let hashed = serde_json::to_value(bindproxy::config::review(text).unwrap().config).unwrap();
             assert_eq!(
                 refusals("", &hashed, &schema),
-                left_out_of_hash(release),
+                Vec::<String>::new(),
                 "{name}: pods of {release} report a hash that the operator does not expect, and never become Ready; \
                  give a new field of the configuration `skip_serializing_if` for its default"
             );
@@ -119,7 +111,6 @@ fn the_operator_knows_which_configurations_the_release_rejects() {
     }
 }
 
-/// Pods of 64a285f and earlier reject the field.
 #[test]
 fn extra_guesses_are_written_only_if_they_are_set() {
     let written = |soft_lockout: Value| {
@@ -136,7 +127,6 @@ fn extra_guesses_are_written_only_if_they_are_set() {
     }
 }
 
-/// Pods of 64a285f and earlier reject the field.
 #[test]
 fn the_oldest_tls_version_for_clients_is_written_only_if_it_is_not_the_default() {
     let written = |version: &str| {

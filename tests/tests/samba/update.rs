@@ -1,4 +1,4 @@
-//! An update from each release with account records, while failures count at a domain controller.
+//! An update from each release while failures count at a domain controller.
 
 use std::thread;
 
@@ -16,7 +16,7 @@ use crate::every_directory::settled::SETTLED;
 fn a_desktop_login_ends_the_failures_that_an_earlier_release_has_recorded() {
     let samba = Samba::shared();
     let reader = samba.add_user("update-reader", "reader-password");
-    for release in releases::since("d4ffb41") {
+    for release in releases::all() {
         let owner = samba.add_user(&format!("update-{release}"), "right");
         thread::sleep(SETTLED);
         let files = Scratch::new("update");
