@@ -48,6 +48,7 @@ pub struct Configuration {
     program: Option<PathBuf>,
     clock_lead: i32,
     keeps_read_limit: bool,
+    answers_when_down: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -124,6 +125,12 @@ impl Configuration {
 
     pub fn listener(mut self, fields: &str) -> Self {
         self.listeners.push(format!("- {{{fields}}}"));
+        self
+    }
+
+    /// Sets `whenDown: Answer` on the three standard listeners.
+    pub fn answering_when_down(mut self) -> Self {
+        self.answers_when_down = true;
         self
     }
 
@@ -300,9 +307,11 @@ impl Proxy {
         let (plain, secure) = (self.plain, self.secure);
         let socket = self.scratch.join("ldapi");
         let ca_file = self.authority.ca_file.display();
-        writeln!(text, "- {{name: plain, address: \"{plain}\", tls: StartTLS}}").expect("write to a string");
-        writeln!(text, "- {{name: secure, address: \"{secure}\", tls: LDAPS}}").expect("write to a string");
-        writeln!(text, "- {{name: local, socket: {}, mode: \"0600\"}}", socket.display()).expect("write to a string");
+        let more = if configuration.answers_when_down { ", whenDown: Answer" } else { "" };
+        writeln!(text, "- {{name: plain, address: \"{plain}\", tls: StartTLS{more}}}").expect("write to a string");
+        writeln!(text, "- {{name: secure, address: \"{secure}\", tls: LDAPS{more}}}").expect("write to a string");
+        writeln!(text, "- {{name: local, socket: {}, mode: \"0600\"{more}}}", socket.display())
+            .expect("write to a string");
         for listener in &configuration.listeners {
             writeln!(text, "{listener}").expect("write to a string");
         }

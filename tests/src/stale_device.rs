@@ -46,6 +46,11 @@ pub fn login(front: &Endpoint, name: &str, password: &str) -> u32 {
     front.connect().bind(name, password)
 }
 
+/// Like [`login`]. Returns `None` if the connection is refused, or ends without an answer.
+pub fn try_login(front: &Endpoint, name: &str, password: &str) -> Option<u32> {
+    front.try_connect().ok()?.try_bind(name, password)
+}
+
 /// However often the device tries, the directory counts one
 /// failure, and the owner logs in before, meanwhile and afterwards.
 ///

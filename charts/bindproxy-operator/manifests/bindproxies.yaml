@@ -880,8 +880,8 @@ spec:
                       type: string
                     whenDown:
                       description: |-
-                        How the listener handles new clients while all directory servers are down. With `Answer` (the default), their
-                        requests fail with `unavailable` (52). With `Refuse`, the port is closed so that clients try their next server.
+                        What clients see when the directory gives no answer. With `Refuse` (the default), they are disconnected, and the port
+                        is closed while no server can be reached. With `Answer`, the port stays open, and binds fail with `unavailable` (52).
                       enum:
                       - Answer
                       - Refuse

@@ -52,7 +52,7 @@ pub struct Listener {
     /// Overrides `cache.mode` for the clients of this listener. Default: the value of `cache.mode`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cache_mode: Option<CacheMode>,
-    /// How the listener handles new clients while all directory servers are down. Default: `Answer`.
+    /// What clients see when the directory gives no answer. Default: `Refuse`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when_down: Option<WhenDown>,
 }

@@ -80,6 +80,13 @@ impl Entry {
         Some(Self { dn: entry.object_name.0, attributes: attributes.collect() })
     }
 
+    /// Returns the DN in the start of a SearchResultEntry, unless too little of it has arrived.
+    pub fn name_in<'m>(message: &'m [u8], peek: &crate::frame::Peek) -> Option<&'m [u8]> {
+        let after_tag = message.get(peek.op_offset + 1..)?;
+        let length = element::read_length(after_tag).ok()??;
+        Some(element::take(&mut after_tag.get(length.octets..)?).ok()?.body)
+    }
+
     pub fn values(&self, name: &str) -> &[Vec<u8>] {
         let found = self.attributes.iter().find(|(attribute, _)| attribute.eq_ignore_ascii_case(name));
         found.map_or(&[], |(_, values)| values)

@@ -41,18 +41,20 @@ pub struct Listener {
     /// Overrides `cache.mode` for the clients of this listener. Default: the value of `cache.mode`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cache_mode: Option<CacheMode>,
-    /// How the listener handles new clients while all directory servers are down. Default: `Answer`.
+    /// What clients see when the directory gives no answer. Default: `Refuse`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when_down: Option<WhenDown>,
 }
 
-/// How the listener handles new clients while all directory servers are down. With `Answer` (the default), their
-/// requests fail with `unavailable` (52). With `Refuse`, the port is closed so that clients try their next server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+/// What clients see when the directory gives no answer. With `Refuse` (the default), they are disconnected, and the port
+/// is closed while no server can be reached. With `Answer`, the port stays open, and binds fail with `unavailable` (52).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum WhenDown {
-    /// Accept connections, and respond to requests with `unavailable` (52).
+    /// Keep the port open, and respond to binds with `unavailable` (52), or with `busy` (51) if no connection is free.
+    /// Other requests still end with a closed connection.
     Answer,
-    /// Close the port so that clients try their next server.
+    /// Disconnect the client, and close the port while no server can be reached, so that clients try their next server.
+    #[default]
     Refuse,
 }
 

@@ -44,7 +44,7 @@ impl Recorder {
             identity,
             request,
             upstream: None,
-            ending: Ending::CutOff(None),
+            ending: Ending::CutOff,
             entries: 0,
             ended: Duration::ZERO,
             duration: Duration::ZERO,

@@ -107,17 +107,16 @@ pub enum Ending {
     Refused(u32),
     /// The client has abandoned the operation.
     Abandoned,
-    /// No answer came from the directory, which may have performed the operation all the same. The code is that of the
-    /// error which the client got from the proxy.
-    CutOff(Option<u32>),
+    /// No answer came from the directory, which may have performed the operation all the same.
+    CutOff,
 }
 
 impl Ending {
     pub fn code(self) -> Option<u32> {
         match self {
-            Self::Directory(code) | Self::LoginContinues(code) | Self::SearchCache(code) | Self::CutOff(code) => code,
+            Self::Directory(code) | Self::LoginContinues(code) | Self::SearchCache(code) => code,
             Self::EqualBind(code) | Self::Refused(code) => Some(code),
-            Self::Abandoned => None,
+            Self::Abandoned | Self::CutOff => None,
         }
     }
 }

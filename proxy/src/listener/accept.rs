@@ -10,16 +10,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bindproxy_core::time::ProcessTick;
 use socket2::SockRef;
 use tokio::net::{TcpListener, UnixListener};
-use tokio::time::MissedTickBehavior;
 
 use super::admission::{Admission, AdmissionLimits};
 use super::bind_sockets::{BACKLOG, BoundSocket};
 use super::handshake::{self, Accepted, AcceptedSocket};
-use super::when_down::{self, Reopening};
-use crate::config::ListenerTls;
+use super::when_down::Reopening;
 use crate::net::descriptors;
 use crate::refusal::{Client, Closing, End};
 use crate::session::listener::ListenerContext;
@@ -73,19 +70,25 @@ async fn run(
     reopening: Option<Reopening>,
 ) -> io::Result<()> {
     let mut stop = pin!(worker.stop_accepting.notified());
-    let (mut socket, mut poll) = (Socket::register(socket)?, tokio::time::interval(when_down::POLL_INTERVAL));
-    poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut socket = Socket::register(socket)?;
+    let closable = reopening.map(|reopening| (reopening, worker.shared.dialer.reachability.add_port()));
+    let until_closing = async || {
+        let Some((reopening, port)) = &closable else { return std::future::pending().await };
+        port.until_it_must_close().await;
+        (reopening, port)
+    };
+    let mut closing = pin!(until_closing());
     // The process may have begun to drain before `stop` existed.
     while !worker.shared.status.is_draining() {
         tokio::select! {
             () = &mut stop => break,
-            _ = poll.tick(), if reopening.is_some() => {
-                let Some(reopening) = reopening.as_ref().filter(|_| when_down::are_all_down(&worker)) else { continue };
+            (reopening, port) = &mut closing => {
                 drop(socket);
                 socket = tokio::select! {
                     () = &mut stop => return Ok(()),
-                    reopened = reopening.when_up(&worker) => Socket::register(reopened)?,
+                    reopened = reopening.when_up(port) => Socket::register(reopened)?,
                 };
+                closing.set(until_closing());
             }
             accepted = socket.accept() => match accepted {
                 Ok(accepted) => dispatch(&worker, accepted, &listener, &admission),
@@ -149,7 +152,7 @@ async fn log_and_pause(worker: &Worker, listener: &ListenerContext, error: &io::
     tokio::time::sleep(PAUSE_AFTER_FAULT).await;
 }
 
-/// Hands the connection to the least loaded worker, or rejects it if there are too many.
+/// Hands the connection to the least loaded worker, or closes it if there are too many.
 fn dispatch(worker: &Rc<Worker>, socket: AcceptedSocket, listener: &Arc<ListenerContext>, admission: &Admission) {
     listener.metrics.accepted.inc();
     let Some(admitted) = admission.admit(worker.with_settings(AdmissionLimits::of)) else {
@@ -160,7 +163,8 @@ fn dispatch(worker: &Rc<Worker>, socket: AcceptedSocket, listener: &Arc<Listener
         } else {
             Closing::Connections
         };
-        reject(socket, listener, &closing.into(), worker.now());
+        let client = Client { source: socket.source(), listener: &listener.name, now: worker.now() };
+        End::from(closing).record(&listener.metrics, client);
         return;
     };
     worker.shared.retirement.count(worker.with_settings(|settings| settings.config.limits.retire_after_sessions));
@@ -178,24 +182,10 @@ fn dispatch(worker: &Rc<Worker>, socket: AcceptedSocket, listener: &Arc<Listener
     }
 }
 
-/// Tells a client that there are too many connections. The client of a relay does not speak LDAP, and an LDAPS client
-/// would need a handshake first, so these two get no message.
-fn reject(socket: AcceptedSocket, listener: &ListenerContext, end: &End, now: ProcessTick) {
-    end.record(&listener.metrics, Client { source: socket.source(), listener: &listener.name, now });
-    if listener.relay.is_some() || listener.tls == ListenerTls::LDAPS {
-        return;
-    }
-    let notice = end.notice(false).unwrap_or_default();
-    // Best effort. The socket's send buffer is empty, so the write does not block.
-    let _ = match socket {
-        AcceptedSocket::Tcp(mut stream, _) => io::Write::write(&mut stream, &notice),
-        AcceptedSocket::Unix(mut stream, _) => io::Write::write(&mut stream, &notice),
-    };
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::ListenerTls;
     use crate::worker::tests::worker;
 
     #[test]
@@ -210,6 +200,7 @@ mod tests {
                 tls: ListenerTls::Disabled,
                 require_tls: false,
                 cache_mode: None,
+                when_down: crate::config::WhenDown::Refuse,
                 proxy_protocol: None,
                 relay: None,
                 metrics: worker.shared.metrics.listener("ldap"),

@@ -33,6 +33,17 @@ pub enum BoundSocket {
     Unix(std::os::unix::net::UnixListener, PathBuf),
 }
 
+impl BoundSocket {
+    /// Keeps other processes from binding the port while this socket does not listen. The reservation must end before
+    /// [`listen`], which would otherwise fail while clients from an earlier socket are connected.
+    pub(super) fn reserve(&self, is_reserved: bool) {
+        if let Self::Tcp(socket, _) = self {
+            // If this fails, the port is still bound.
+            let _ = socket2::SockRef::from(socket).set_reuse_address(!is_reserved);
+        }
+    }
+}
+
 /// The error of a listener that cannot be opened.
 #[derive(Debug, Error)]
 #[error("{field}: cannot listen on {address}: {cause}{remedy}")]

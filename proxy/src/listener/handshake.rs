@@ -221,6 +221,7 @@ mod tests {
                 tls: ListenerTls::Disabled,
                 require_tls: false,
                 cache_mode: None,
+                when_down: crate::config::WhenDown::Refuse,
                 proxy_protocol: None,
                 relay: None,
                 metrics: worker.shared.metrics.listener("ldap"),

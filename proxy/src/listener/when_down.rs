@@ -1,13 +1,13 @@
-//! Keeps the port of a listener with `whenDown: Refuse` closed while all directory servers are down. A client that
-//! tries its next server only when a connection is refused would otherwise stay with a proxy that cannot serve it.
+//! Keeps the port of a listener closed while no directory server can be reached. A client that tries its next server
+//! only when a connection is refused would otherwise stay with a proxy that cannot serve it.
 
 use std::time::Duration;
 
 use super::bind_sockets::{self, BindError, BoundSocket};
 use crate::config::{Listener, WhenDown};
-use crate::worker::Worker;
+use crate::upstream::reachability::Port;
 
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// What it takes to open a listener again.
 pub struct Reopening {
@@ -22,24 +22,21 @@ impl Reopening {
             BoundSocket::Tcp(_, address) => Some(*address),
             BoundSocket::Unix(..) => None,
         };
-        let refuses = listener.when_down == Some(WhenDown::Refuse);
+        let refuses = listener.relay.is_none() && listener.when_down.unwrap_or_default() == WhenDown::Refuse;
         refuses.then(|| Self { index, listener: Listener { address, ..listener.clone() } })
     }
 
-    /// Waits until a directory server is up, and returns a listening socket. The previous socket must be closed
+    /// Waits until a directory server can be reached, and returns a listening socket. The previous socket must be closed
     /// already.
-    pub(super) async fn when_up(&self, worker: &Worker) -> BoundSocket {
+    pub(super) async fn when_up(&self, port: &Port<'_>) -> BoundSocket {
+        // Bind the port now, but do not listen yet. Otherwise another process could take it and receive the clients'
+        // passwords, or the kernel could give it to an outgoing connection.
+        let mut bound = bind_sockets::bind(self.index, &self.listener).inspect(|it| it.reserve(true)).ok();
         let listener = &self.listener.name;
         tracing::warn!(%listener, "all directory servers are down, so the listener refuses connections");
-        // Bind the port now, but do not listen yet. Otherwise the kernel could give it to an outgoing connection, and
-        // the listener could not open again.
-        let mut bound = bind_sockets::bind(self.index, &self.listener).ok();
+        port.stay_closed().await;
         let mut has_logged = false;
         loop {
-            tokio::time::sleep(POLL_INTERVAL).await;
-            if are_all_down(worker) {
-                continue;
-            }
             match self.listen(bound.take()) {
                 Ok(socket) => {
                     tracing::info!(%listener, "the listener accepts connections again");
@@ -48,15 +45,13 @@ impl Reopening {
                 Err(_) if std::mem::replace(&mut has_logged, true) => {}
                 Err(error) => tracing::error!(%error, "cannot reopen a listener yet"),
             }
+            tokio::time::sleep(RETRY_INTERVAL).await;
         }
     }
 
     fn listen(&self, bound: Option<BoundSocket>) -> Result<BoundSocket, BindError> {
         let socket = bound.map_or_else(|| bind_sockets::bind(self.index, &self.listener), Ok)?;
+        socket.reserve(false);
         bind_sockets::listen(self.index, &socket).map(|()| socket)
     }
-}
-
-pub(super) fn are_all_down(worker: &Worker) -> bool {
-    worker.with_settings(|settings| settings.targets.are_all_down())
 }

@@ -6,6 +6,7 @@ use rustls::{Error, InvalidMessage};
 
 use super::retries::Retries;
 use super::throttles::{Client, Throttles};
+use super::unanswered::{Unanswered, is_outage_code};
 use crate::codec::{build, code};
 use crate::metrics::{CloseReason, ListenerMetrics};
 
@@ -22,12 +23,14 @@ pub enum End {
     /// The process stops, and has logged that.
     Drain,
     Panic,
+    /// The directory has not answered a request.
+    Unanswered(Unanswered),
     Closed(Closing),
     /// With what was wrong, for the log.
     Explained(Closing, String),
 }
 
-/// Each row: the label of the metric, the notice of disconnection that is sent in any case, and the cause with its remedy.
+/// Each row: the label of the metric, the notice of disconnection, and the cause with its remedy.
 macro_rules! closings {
     ($($name:ident: $reason:ident, $notice:expr, $cause:literal;)+) => {
         /// The reason why the proxy closes a connection.
@@ -41,9 +44,9 @@ macro_rules! closings {
 }
 
 closings! {
-    Connections: Limit, Some((code::BUSY, "too many connections")),
+    Connections: Limit, None,
         "too many clients are connected; raise limits.maxConnections";
-    Descriptors: Limit, Some((code::BUSY, "too many connections")),
+    Descriptors: Limit, None,
         "the limit of open files allows no more; raise it";
     ConnectionsPerClient: Limit, None,
         "its address has too many connections; raise limits.maxConnectionsPerClient";
@@ -108,6 +111,8 @@ closings! {
     NeedsOwnConnection: UpstreamLost, None,
         "it shares connections, but one of its requests needs a connection of its own; raise \
          upstreamPolicy.maxConnections";
+    NoPagingPlace: UpstreamLost, None,
+        "it shares connections, and other paged searches occupy all of them; raise upstreamPolicy.sharing.connections";
     RoomAgain: UpstreamLost, None,
         "it logged in while no connection to the directory was available for it; raise upstreamPolicy.maxConnections";
     LoginLost: UpstreamLost, None,
@@ -129,6 +134,21 @@ closings! {
         "no target of its relay can be reached; `bindproxy status` shows why";
     RelayTargetLost: UpstreamLost, None,
         "the connection to the target of its relay broke; see the target's log";
+}
+
+// libldap reports a notice of disconnection as the result of the outstanding request.
+const _: () = {
+    let mut row = 0;
+    while row < CLOSINGS.len() {
+        assert!(!matches!(CLOSINGS[row].1, Some((result, _)) if is_outage_code(result)));
+        row += 1;
+    }
+};
+
+impl From<Unanswered> for End {
+    fn from(cause: Unanswered) -> Self {
+        Self::Unanswered(cause)
+    }
 }
 
 impl From<Closing> for End {
@@ -163,19 +183,13 @@ impl End {
         }
     }
 
-    /// Returns the notice of disconnection (RFC 4511 section 4.4.1), if one is due.
+    /// Returns the notice of disconnection (RFC 4511 section 4.4.1), which only a protocol error gets.
     ///
-    /// An idle client gets none. Postfix and RabbitMQ read it only after their next request, and take it for the answer,
-    /// whereas they connect again without an error if the connection has just been closed.
-    pub fn notice(&self, has_unanswered_request: bool) -> Option<Vec<u8>> {
-        let unanswered = |text| has_unanswered_request.then_some((code::UNAVAILABLE, text));
-        let (code, text) = match self {
-            Self::Client | Self::ClosedBeforeHello | Self::ResetInHandshake | Self::LeftUntrusted | Self::Panic => None,
-            Self::Drain => unanswered("the proxy is shutting down; connect again"),
-            Self::Closed(closing) | Self::Explained(closing, _) => {
-                CLOSINGS[*closing as usize].1.or(unanswered("the request cannot be finished; connect again"))
-            }
-        }?;
+    /// Postfix and RabbitMQ read a notice only after their next request, and take it for the answer, whereas they
+    /// connect again without an error if the connection has just been closed.
+    pub fn notice(&self) -> Option<Vec<u8>> {
+        let (Self::Closed(closing) | Self::Explained(closing, _)) = self else { return None };
+        let (code, text) = CLOSINGS[*closing as usize].1?;
         Some(build::notice_of_disconnection(code, text))
     }
 
@@ -188,20 +202,21 @@ impl End {
     fn log(&self, client: Client<'_>) {
         static THROTTLES: Throttles<{ CLOSINGS.len() }> = Throttles::new();
         static RETRIES: Retries = Retries::new();
-        let (closing, detail) = match self {
-            Self::ClosedBeforeHello if RETRIES.note(client) => (Closing::TlsNotBegun as usize, None),
+        let of = |closing: Closing| (CLOSINGS[closing as usize].2, THROTTLES.is_due(closing as usize, client.now));
+        let ((cause, is_due), detail) = match self {
+            Self::ClosedBeforeHello if RETRIES.note(client) => (of(Closing::TlsNotBegun), None),
             Self::Client
             | Self::ClosedBeforeHello
             | Self::ResetInHandshake
             | Self::LeftUntrusted
             | Self::Drain
             | Self::Panic => return,
-            Self::Closed(closing) => (*closing as usize, None),
-            Self::Explained(closing, detail) => (*closing as usize, Some(detail.as_str())),
+            Self::Unanswered(cause) => ((cause.cause(), cause.is_due_for_log(client)), None),
+            Self::Closed(closing) => (of(*closing), None),
+            Self::Explained(closing, detail) => (of(*closing), Some(detail.as_str())),
         };
-        let Client { source, listener, now } = client;
-        let cause = CLOSINGS[closing].2;
-        if THROTTLES.is_due(closing, now) {
+        let Client { source, listener, now: _ } = client;
+        if is_due {
             tracing::info!(%source, listener, detail, "a client was disconnected: {cause}");
         } else {
             tracing::debug!(%source, listener, detail, "disconnected for the same cause again: {cause}");
@@ -215,6 +230,7 @@ impl End {
             Self::LeftUntrusted => CloseReason::UntrustedProxyHeader,
             Self::Drain => CloseReason::Drain,
             Self::Panic => CloseReason::Panic,
+            Self::Unanswered(_) => CloseReason::UpstreamLost,
             Self::Closed(closing) | Self::Explained(closing, _) => CLOSINGS[*closing as usize].0,
         });
     }

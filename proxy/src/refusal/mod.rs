@@ -8,8 +8,10 @@ mod denial;
 mod request;
 mod retries;
 mod throttles;
+mod unanswered;
 
 pub use self::closing::{Closing, End};
 pub use self::denial::Denial;
-pub use self::request::{ErrorAnswer, Refusal};
+pub use self::request::Refusal;
 pub use self::throttles::Client;
+pub use self::unanswered::Unanswered;

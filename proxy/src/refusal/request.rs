@@ -1,8 +1,7 @@
 //! The errors with which the proxy itself answers a request.
 
-use std::borrow::Cow;
-
 use super::throttles::{Client, Throttles};
+use super::unanswered::is_outage_code;
 use crate::codec::{build, code, oid};
 
 /// Each row: the result code, the text for the client, and the cause with its remedy.
@@ -38,79 +37,47 @@ refusals! {
          the upstream";
     LeadsBack: LOOP_DETECT, "the upstream of this proxy leads back to the proxy",
         "the proxy received its own health check; set host to the address of the directory server itself";
-    NoServer: UNAVAILABLE, "no directory server can be reached",
-        "no directory server can be reached; `bindproxy status` shows why";
-    ConnectionLost: UNAVAILABLE, "the connection to the directory was lost",
-        "its connection to the directory was lost; see the directory's log";
-    CanaryLoginFailed: UNAVAILABLE, "the directory server may lack your account; try again",
-        "it was rejected by a server that may be empty or incomplete; run `bindproxy status` to see what that server lacks";
-    TimedOut: UNAVAILABLE, "the directory did not answer in time",
-        "the directory did not answer within upstreamPolicy.requestTimeoutSeconds; raise that timeout, or see the \
-         directory's log";
-    AllInUse: BUSY, "all connections to the directory are in use",
-        "all connections to the directory are in use; raise upstreamPolicy.maxConnections";
-    HeldByClients: BUSY, "clients hold all connections to the directory",
-        "clients that stay connected hold all connections to the directory; raise upstreamPolicy.maxConnections";
-    OwnerUnreachable: BUSY, "the cluster member that coordinates binds for this account cannot be reached; try again",
-        "the coordinating member for the account cannot be reached; check the network between the cluster members";
-    FailuresUnknown: BUSY, "the proxy cannot read the account's failure count; try again",
-        "softLockout could not read an account's state in time; run `bindproxy check --connect`";
-    NeedsOwnConnection: BUSY, "the request needs a connection of its own; bind again",
-        "a client cannot share: its request needs a connection of its own; raise upstreamPolicy.maxConnections";
-    NoPagingPlace: BUSY, "other paged searches occupy all shared connections; raise upstreamPolicy.sharing.connections",
-        "a client cannot share: other paged searches occupy all connections; raise upstreamPolicy.sharing.connections";
     OldCookie: UNWILLING_TO_PERFORM, "the paged results cookie is invalid or old",
         "a client that shares connections sent a cookie other than that of its last page; it must restart the search";
-    Backlog: BUSY, "the client reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes",
-        "a client cannot share: it reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes";
 }
 
-/// A refusal with the text for its client.
-#[derive(Clone, Debug)]
-pub struct ErrorAnswer {
-    refusal: Refusal,
-    told: Cow<'static, str>,
-}
-
-impl From<Refusal> for ErrorAnswer {
-    fn from(refusal: Refusal) -> Self {
-        Self { refusal, told: REFUSALS[refusal as usize].1.into() }
+const _: () = {
+    let mut row = 0;
+    while row < REFUSALS.len() {
+        assert!(!is_outage_code(REFUSALS[row].0));
+        row += 1;
     }
-}
+};
 
 impl Refusal {
-    /// Replaces the text for the client by one that says more.
-    pub fn telling(self, told: String) -> ErrorAnswer {
-        ErrorAnswer { refusal: self, told: told.into() }
-    }
-}
-
-impl ErrorAnswer {
     /// Logs the refusal, and returns the answer to a request with the tag `request`. `None` if that gets no answer.
-    pub fn to_request(&self, message_id: u32, request: u8, client: Client<'_>) -> Option<Vec<u8>> {
-        build::fault_response(message_id, request, self.code(), &self.told).inspect(|_| self.log(client))
+    pub fn to_request(self, message_id: u32, request: u8, client: Client<'_>) -> Option<Vec<u8>> {
+        build::fault_response(message_id, request, self.code(), self.told()).inspect(|_| self.log(client))
     }
 
     /// Does the same for StartTLS, whose answer has a name.
-    pub fn to_start_tls(&self, message_id: u32, client: Client<'_>) -> Vec<u8> {
+    pub fn to_start_tls(self, message_id: u32, client: Client<'_>) -> Vec<u8> {
         self.log(client);
-        build::extended_response(message_id, self.code(), &self.told, Some(oid::START_TLS))
+        build::extended_response(message_id, self.code(), self.told(), Some(oid::START_TLS))
     }
 
-    pub fn code(&self) -> u32 {
-        REFUSALS[self.refusal as usize].0
+    pub fn code(self) -> u32 {
+        REFUSALS[self as usize].0
+    }
+
+    fn told(self) -> &'static str {
+        REFUSALS[self as usize].1
     }
 
     /// Returns the cause with its fix, for the log.
-    pub fn cause(&self) -> &'static str {
-        REFUSALS[self.refusal as usize].2
+    pub fn cause(self) -> &'static str {
+        REFUSALS[self as usize].2
     }
 
-    fn log(&self, Client { source, listener, now }: Client<'_>) {
+    fn log(self, Client { source, listener, now }: Client<'_>) {
         static THROTTLES: Throttles<{ REFUSALS.len() }> = Throttles::new();
-        if THROTTLES.is_due(self.refusal as usize, now) {
-            let (code, _, cause) = REFUSALS[self.refusal as usize];
-            tracing::info!(%source, listener, code, "a request is refused: {cause}");
+        if THROTTLES.is_due(self as usize, now) {
+            tracing::info!(%source, listener, code = self.code(), "a request is refused: {}", self.cause());
         }
     }
 }

@@ -93,6 +93,7 @@ fn listener_context(shared: &Shared, position: usize, listener: &Listener, relay
         tls: listener.tls,
         require_tls: listener.require_tls,
         cache_mode: listener.cache_mode,
+        when_down: listener.when_down.unwrap_or_default(),
         proxy_protocol: trusted,
         relay: relays.of(listener),
         metrics: shared.metrics.listener(&listener.name),

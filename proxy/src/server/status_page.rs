@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use crate::admin::AdminApi;
-use crate::config::{CacheMode, ListenerTls};
+use crate::config::{CacheMode, ListenerTls, WhenDown};
 use crate::listener::admission::{Admission, AdmissionLimits};
 use crate::listener::handshake::{self, Accepted, AcceptedSocket};
 use crate::session::listener::ListenerContext;
@@ -65,6 +65,8 @@ fn connector(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) -> impl Fn(I
         // Enforce even while the other listeners are in shadow mode, so that a wrong password that is repeated on the
         // page costs only one failure at the directory.
         cache_mode: Some(CacheMode::Enforce),
+        // The page tells its visitor why the login has failed.
+        when_down: WhenDown::Answer,
         metrics: shared.metrics.listener(NAME),
     });
     move |address| {

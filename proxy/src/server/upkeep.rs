@@ -9,9 +9,9 @@ use super::discovery;
 use super::reload::Reloader;
 use crate::metrics::Removal;
 use crate::upstream::check::checker;
-use crate::upstream::{removed_servers, survey_rounds};
-use crate::worker::Shared;
+use crate::upstream::{outage_watch, removed_servers, survey_rounds};
 use crate::worker::settings::Settings;
+use crate::worker::{Order, Shared};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -19,6 +19,10 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) fn start(shared: &Arc<Shared>, settings: &Arc<ArcSwap<Settings>>, reloader: &Arc<Reloader>) {
     let current = settings.clone();
     tokio::spawn(checker::run(move || current.load().targets.clone(), shared.dialer.clone()));
+    let current = settings.clone();
+    let sweeping = shared.clone();
+    let sweep = move || sweeping.order_all(&Order::Sweep);
+    tokio::spawn(outage_watch::run(move || current.load().targets.clone(), shared.dialer.clone(), sweep));
     let current = settings.clone();
     let targets = move || current.load().targets.clone();
     let gate = shared.gate.clone();

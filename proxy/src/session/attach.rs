@@ -1,4 +1,4 @@
-//! Decides when a session gives its upstream connection back, and what the client is told if it gets none or loses it.
+//! Decides when a session gives its upstream connection back, and what happens if it gets none or loses it.
 //! A connection is attached when the first operation needs one, and given back to the pool when the session no longer
 //! has a login, an operation or a paged search on it.
 
@@ -12,13 +12,11 @@ use super::sharing::Class;
 use super::{Next, Session};
 use crate::codec::frame::Peek;
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
-use crate::refusal::{Closing, End, ErrorAnswer, Refusal};
+use crate::refusal::{Closing, End, Refusal, Unanswered};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::CheckoutError;
 use crate::upstream::server::session_slots::HeldByClients;
 use crate::worker::sessions::Phase;
-
-const LOGIN_LOST: Next = Next::Disconnect(End::Closed(Closing::LoginLost));
 
 impl Session {
     /// Returns whether an anonymous session should give its connection back before the next request. A firewall may
@@ -32,33 +30,30 @@ impl Session {
             && !self.link.is_tied_to_connection()
     }
 
-    /// Attaches a connection for the client's next request, or answers that request with an error.
+    /// Attaches a connection for the client's next request, or disconnects the client.
     pub(super) async fn attach_for(&mut self, peek: &Peek, class: Class) -> Next {
         let request = &self.client.unread[..peek.total];
         let Err(error) = self.link.attach_for(&self.worker, &self.operations, request, peek, class).await else {
             return Next::Continue;
         };
-        let (refusal, next) = match error {
-            AttachError::Checkout(error) => {
-                self.refuse_request(peek, error);
+        let metrics = &self.worker.shared.metrics;
+        metrics.request(Operation::from_tag(peek.op), RequestResult::Error);
+        if matches!(error, AttachError::NoPagingPlace | AttachError::NeedsOwnConnection) {
+            metrics.sharing.refused.inc();
+        }
+        Next::Disconnect(match error {
+            AttachError::Checkout(error) => Unanswered::from(error).into(),
+            AttachError::Unattached(held) => self.end_of_unattached(&held),
+            AttachError::LoginLost => Unanswered::ConnectionLost.into(),
+            AttachError::NoPagingPlace => Closing::NoPagingPlace.into(),
+            AttachError::NeedsOwnConnection => Closing::NeedsOwnConnection.into(),
+            AttachError::OldCookie => {
+                self.answer_with_error(peek, Refusal::OldCookie);
+                self.end_record();
+                self.client.unread = self.client.unread.get(peek.total..).unwrap_or_default().to_vec();
                 return Next::Continue;
             }
-            AttachError::Unattached(held) => return self.refuse_unattached(peek, held),
-            AttachError::LoginLost => return LOGIN_LOST,
-            AttachError::SharedConnectionsLost => (Refusal::ConnectionLost, LOGIN_LOST),
-            AttachError::OldCookie => (Refusal::OldCookie, Next::Continue),
-            AttachError::NoPagingPlace => (Refusal::NoPagingPlace, Next::Continue),
-            // The request can only work after a new bind, which gives the client a connection of its own. An
-            // application does not read that advice in the error, but it does bind again after a disconnection.
-            AttachError::NeedsOwnConnection => {
-                (Refusal::NeedsOwnConnection, Next::Disconnect(Closing::NeedsOwnConnection.into()))
-            }
-        };
-        if matches!(refusal, Refusal::NoPagingPlace | Refusal::NeedsOwnConnection) {
-            self.worker.shared.metrics.sharing.refused.inc();
-        }
-        self.refuse_request(peek, refusal);
-        next
+        })
     }
 
     /// Ends the login, and gives back a connection that still has it.
@@ -86,64 +81,46 @@ impl Session {
                 && self.link.could_share().is_some_and(|membership| membership.is_due_to_share(cx))
     }
 
-    /// Refuses an operation of a bound client that could not keep its connection.
-    fn refuse_unattached(&mut self, request: &Peek, held: HeldByClients) -> Next {
+    /// Returns the end of a bound client that could not keep its connection. The proxy cannot restore the login without
+    /// the password, so the client must bind again.
+    fn end_of_unattached(&self, held: &HeldByClients) -> End {
         self.worker.shared.metrics.pool_queue().timeouts.inc();
-        let can_bind_again = self.worker.with_settings(|settings| settings.targets.has_room_again(&held));
-        self.refuse_request(request, CheckoutError::from(held));
-        if can_bind_again {
-            // The proxy cannot restore the login without the password, so the client must bind again.
-            return Next::Disconnect(Closing::RoomAgain.into());
+        if self.worker.with_settings(|settings| settings.targets.has_room_again(held)) {
+            Closing::RoomAgain.into()
+        } else {
+            Unanswered::HeldByClients.into()
         }
-        Next::Continue
     }
 
-    /// Handles the loss of the upstream connection, and answers all outstanding operations with an error.
+    /// Handles the loss of the upstream connection. Only a session without an outstanding request can go on.
     pub(super) fn lose_upstream(&mut self, detail: &str) -> Next {
-        let mut end = None;
         if let Some(attached) = self.link.attached() {
-            let is_cut_off = matches!(attached, Attachment::Shared(channel) if channel.is_cut_off());
-            let refusal = if is_cut_off { Refusal::Backlog } else { Refusal::ConnectionLost };
             tracing::debug!(upstream = %attached.target().name, detail, "upstream connection lost");
-            if !is_cut_off && !self.operations.is_empty() {
+            if matches!(attached, Attachment::Shared(channel) if channel.is_cut_off()) {
+                return self.give_up(UpstreamResult::ConnectionLost, Closing::Backlog.into());
+            }
+            if self.is_answering() {
                 attached.address().note_broken_connection(self.worker.now());
+                let end = if attached.is_mid_message() {
+                    End::Explained(Closing::AnswerCutShort, detail.to_owned())
+                } else {
+                    Unanswered::ConnectionLost.into()
+                };
+                let next = self.give_up(UpstreamResult::ConnectionLost, end);
+                self.link.drop_connection();
+                return next;
             }
-            for operation in self.operations.take_all() {
-                let kind = Operation::from_tag(operation.request);
-                attached.target().metrics.request(kind, UpstreamResult::ConnectionLost);
-                self.worker.shared.metrics.request(kind, RequestResult::Error);
-                let answer = self.give_up(operation, refusal);
-                // If a message was being streamed, it is incomplete, so the client could not read an answer after it.
-                if !attached.is_mid_message() {
-                    self.client.queue().extend_from_slice(&answer);
-                }
-            }
-            end = match (is_cut_off, attached.is_mid_message()) {
-                (true, true) => Some(Next::End(Closing::Backlog.into())),
-                (true, false) => Some(Next::Disconnect(Closing::Backlog.into())),
-                (false, true) => Some(Next::End(End::Explained(Closing::AnswerCutShort, detail.to_owned()))),
-                (false, false) => None,
-            };
         }
-        let can_go_on = self.link.drop_lost_connection();
-        end.unwrap_or(if can_go_on { Next::Continue } else { LOGIN_LOST })
-    }
-
-    /// Answers the client's next request with the reason for the missing connection, and removes it.
-    fn refuse_request(&mut self, request: &Peek, error: impl Into<ErrorAnswer>) {
-        self.answer_with_error(request, error);
-        self.end_record();
-        self.worker.shared.metrics.request(Operation::from_tag(request.op), RequestResult::Error);
-        self.client.unread = self.client.unread.get(request.total..).unwrap_or_default().to_vec();
+        if self.link.drop_lost_connection() { Next::Continue } else { Next::Disconnect(Closing::LoginLost.into()) }
     }
 }
 
-impl From<CheckoutError> for ErrorAnswer {
+impl From<CheckoutError> for Unanswered {
     fn from(error: CheckoutError) -> Self {
         match error {
-            CheckoutError::Busy => Refusal::AllInUse.into(),
-            CheckoutError::Held(_) => Refusal::HeldByClients.telling(error.to_string()),
-            CheckoutError::Unavailable => Refusal::NoServer.into(),
+            CheckoutError::Busy => Self::AllInUse,
+            CheckoutError::Held(_) => Self::HeldByClients,
+            CheckoutError::Unavailable => Self::NoServer,
         }
     }
 }

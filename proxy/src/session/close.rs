@@ -12,11 +12,10 @@ use crate::refusal::End;
 const LAST_ANSWERS_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Session {
-    /// `is_orderly` is true if the session ends between two messages, see [`super::Next::Disconnect`].
+    /// `is_orderly` is true if the client may still be sending, see [`super::Next::Disconnect`].
     pub(super) async fn close(mut self: Box<Self>, end: End, is_orderly: bool) {
         if is_orderly {
-            let has_unanswered_request = !self.operations.is_empty() || !self.client.unread.is_empty();
-            self.client.queue().extend(end.notice(has_unanswered_request).iter().flatten());
+            self.client.queue().extend(end.notice().iter().flatten());
         }
         // Free the memory now, because the client may take a while to read its last answers.
         self.client.unread = Vec::new();
@@ -27,6 +26,10 @@ impl Session {
         // A client that disconnected or sent an unbind does not read any more.
         let nothing_to_say = end == End::Client && self.client.is_flushed();
         if !nothing_to_say {
+            // A password change whose answer is lost clears cached failures, which must happen before the client retries.
+            self.operations.take_all();
+            self.end_record();
+            Box::pin(self.wait_before_closing(&end)).await;
             let _ = tokio::time::timeout(LAST_ANSWERS_TIMEOUT, self.flush_and_shut_down(is_orderly)).await;
         }
     }

@@ -4,15 +4,26 @@
 //! An anonymous session just gives its connection back, and gets another with its next request. A logged-in one can
 //! only be disconnected, because the proxy keeps no password with which to log in elsewhere.
 
+use bindproxy_core::time::ProcessTick;
+
 use super::link::Login;
 use super::{Next, Session};
-use crate::refusal::Closing;
+use crate::metrics::UpstreamResult;
+use crate::refusal::{Closing, Unanswered};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::health::advice::Advice;
 use crate::worker::sessions::Phase;
 
 impl Session {
     pub(super) async fn follow_server(&mut self) -> Next {
+        if self.is_at_revoked_server() {
+            return self.give_up(UpstreamResult::ConnectionLost, Closing::ServerRemoved.into());
+        }
+        if let Some(since) = self.operations.waiting_since().or(self.link.is_mid_message().then_some(ProcessTick(0)))
+            && (self.waits_in_vain(since) || self.waits_beside_untested_standby(since))
+        {
+            return self.give_up(UpstreamResult::Timeout, Unanswered::TimedOut.into());
+        }
         self.client.is_leaving_server = self.is_finishing_at_removed_server();
         if self.client.is_leaving_server {
             return Next::Continue;
@@ -39,6 +50,12 @@ impl Session {
         }
         self.link.detach_and_forget_server(&self.worker.pool, &self.operations);
         Next::Continue
+    }
+
+    /// Returns true if `bindproxy reload --force` has removed the session's server, which must get no further request.
+    #[inline]
+    pub(super) fn is_at_revoked_server(&self) -> bool {
+        self.worker.pool.routing.is_revoked(|| self.link.attached()?.route())
     }
 
     /// Returns true while a paged search or a transaction keeps the session at a server that was removed.

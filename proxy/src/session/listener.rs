@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustls::{Error, InvalidMessage};
 use tokio::net::TcpStream;
 
-use crate::config::{CacheMode, Cidr, ListenerTls, ProxyProtocolMode};
+use crate::config::{CacheMode, Cidr, ListenerTls, ProxyProtocolMode, WhenDown};
 use crate::metrics::ListenerMetrics;
 use crate::net::stream::Transport;
 use crate::refusal::{Closing, End};
@@ -25,6 +25,7 @@ pub struct ListenerContext {
     pub require_tls: bool,
     /// Overrides `cache.mode`.
     pub cache_mode: Option<CacheMode>,
+    pub when_down: WhenDown,
     /// The PROXY header, and the networks from which it is trusted. `None` if the listener expects none.
     pub proxy_protocol: Option<(ProxyProtocolMode, Vec<Cidr>)>,
     /// Set if the listener passes its connections on and has no LDAP sessions.

@@ -3,7 +3,8 @@
 //! A pass over the two sockets ([`pump`]) moves requests ([`requests`]) and answers ([`responses`]). Work that has to
 //! wait is a [`SessionStep`] with a module of its own: a bind ([`bind`]), StartTLS ([`start_tls`]), getting an upstream
 //! connection ([`attach`]), a SASL security layer ([`tunnel`]), closing ([`close`]). Only its [`UpstreamLink`] changes
-//! the login and the upstream connection.
+//! the login and the upstream connection. A request that the directory does not answer ends the session
+//! ([`unanswered`]).
 
 pub mod attach;
 pub mod bind;
@@ -11,6 +12,7 @@ pub mod client_address;
 mod client_side;
 pub mod close;
 mod fail_back;
+mod findings;
 mod follow_server;
 mod large_request;
 mod link;
@@ -23,9 +25,11 @@ pub mod requests;
 pub mod responses;
 mod searches;
 mod sharing;
+mod standby_test;
 pub mod start_tls;
 pub mod state;
 pub mod tunnel;
+mod unanswered;
 mod write_barrier;
 mod write_effects;
 
@@ -44,13 +48,13 @@ use self::link::UpstreamLink;
 use self::logging::Logging;
 use self::searches::Searches;
 use self::sharing::Class;
-use self::state::{Operations, Outstanding};
+use self::state::Operations;
 use self::write_effects::Transactions;
 use crate::access_log::record::Ending;
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::net::stream::Transport;
-use crate::refusal::{Client, Closing, End, ErrorAnswer, Refusal};
+use crate::refusal::{Client, Closing, End, Refusal};
 use crate::session::listener::ListenerContext;
 use crate::worker::Worker;
 use crate::worker::sessions::{Command, SessionHandle};
@@ -95,6 +99,8 @@ pub enum SessionStep {
     Tunnel,
     /// The upstream connection is lost, for this reason.
     UpstreamLost(String),
+    /// A server that may be incomplete has found nothing, see [`standby_test`].
+    EmptyTestResult,
     Commanded(Command),
 }
 
@@ -103,7 +109,7 @@ pub enum SessionStep {
 pub enum Next {
     Continue,
     End(End),
-    /// End between two messages, so that the client can read its last answers, and a notice of disconnection if one is due.
+    /// End so that the client can read its last answers, and a notice of disconnection if one is due.
     Disconnect(End),
 }
 
@@ -160,17 +166,9 @@ impl Session {
     }
 
     /// Returns the proxy's own error for the current request, or nothing if the request gets no answer.
-    fn error_for(&mut self, message_id: u32, request: u8, error: impl Into<ErrorAnswer>) -> Vec<u8> {
-        let error = error.into();
-        self.record_ending(Ending::Refused(error.code()));
-        error.to_request(message_id, request, self.client_for_refusal()).unwrap_or_default()
-    }
-
-    /// Returns the proxy's own error for a forwarded request whose answer will not come.
-    fn give_up(&self, mut operation: Outstanding, refusal: Refusal) -> Vec<u8> {
-        let error = ErrorAnswer::from(refusal);
-        operation.record_ending(Ending::CutOff(Some(error.code())));
-        error.to_request(operation.message_id, operation.request, self.client_for_refusal()).unwrap_or_default()
+    fn error_for(&mut self, message_id: u32, request: u8, refusal: Refusal) -> Vec<u8> {
+        self.record_ending(Ending::Refused(refusal.code()));
+        refusal.to_request(message_id, request, self.client_for_refusal()).unwrap_or_default()
     }
 
     async fn perform(&mut self, step: SessionStep) -> Next {
@@ -180,14 +178,15 @@ impl Session {
             SessionStep::FinishOutstanding => self.finish_outstanding().await,
             SessionStep::AwaitIdenticalSearch(ended) => self.await_identical_search(ended).await,
             SessionStep::Bind(bind, plan) => {
-                BindExchange::new(self, &bind).run(plan).await;
+                let next = BindExchange::new(self, &bind).run(plan).await;
                 self.end_record();
-                Next::Continue
+                next
             }
             SessionStep::StartTls { message_id } => self.start_tls(message_id).await,
             SessionStep::Attach(request, class) => self.attach_for(&request, class).await,
             SessionStep::Tunnel => self.tunnel().await,
             SessionStep::UpstreamLost(detail) => self.lose_upstream(&detail),
+            SessionStep::EmptyTestResult => self.end_after_empty_test_result(),
             SessionStep::Commanded(command) => self.obey(command).await,
         };
         if matches!(next, Next::Continue) && self.link.has_lost_dedicated() {

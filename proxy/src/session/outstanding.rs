@@ -31,9 +31,10 @@ impl Session {
             Ok(None) => {}
             Ok(Some(SessionStep::UpstreamLost(detail))) => match self.lose_upstream(&detail) {
                 // A bound session can continue here, because the waiting bind gives it a new identity.
-                Next::Continue | Next::Disconnect(_) => self.link.drop_connection(),
-                end @ Next::End(_) => return end,
+                Next::Continue | Next::Disconnect(End::Closed(Closing::LoginLost)) => self.link.drop_connection(),
+                end => return end,
             },
+            Ok(Some(SessionStep::EmptyTestResult)) => return self.end_after_empty_test_result(),
             Ok(Some(_)) => return Next::End(End::Client),
             Err(_) => {
                 for operation in self.operations.take_all() {

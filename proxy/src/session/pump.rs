@@ -140,7 +140,7 @@ impl Session {
         };
         let Scratch { read, to_client, .. } = scratch;
         to_client.clear();
-        let PassedOn { unchanged, lost } = self.take_answers(&read[..received], to_client);
+        let PassedOn { unchanged, step } = self.take_answers(&read[..received], to_client);
         let unchanged = &read[unchanged];
         if to_client.is_empty() {
             self.client.send(cx, unchanged);
@@ -148,7 +148,7 @@ impl Session {
             to_client.extend_from_slice(unchanged);
             self.client.send(cx, to_client);
         }
-        Poll::Ready(lost.map_or(Ok(received), |lost| Err(SessionStep::UpstreamLost(lost))))
+        Poll::Ready(step.map_or(Ok(received), Err))
     }
 
     /// Reads answers while a bind waits for outstanding operations. `None` means that it can be called again.
@@ -341,10 +341,7 @@ impl Session {
             Command::Drain if matches!(self.phase(), Phase::Working | Phase::Stalled) => Next::Continue,
             Command::Drain | Command::Close => Next::Disconnect(End::Drain),
             Command::CloseUnfinished => Next::Disconnect(Closing::MessageTime.into()),
-            Command::ExpireExtended => {
-                self.expire_extended();
-                Next::Continue
-            }
+            Command::ExpireExtended => self.expire_extended(),
         }
     }
 }
@@ -386,6 +383,7 @@ mod tests {
                 tls: ListenerTls::StartTLS,
                 require_tls: true,
                 cache_mode: None,
+                when_down: crate::config::WhenDown::Refuse,
                 proxy_protocol: None,
                 relay: None,
                 metrics: worker.shared.metrics.listener("ldap"),

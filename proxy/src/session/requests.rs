@@ -18,9 +18,10 @@ use crate::codec::extended::{self, ExtendedRequest};
 use crate::codec::frame::{self, FrameError, Peek};
 use crate::codec::{bind_request, element, endless, modify, oid, op, transaction};
 use crate::gate::PasswordChange;
-use crate::metrics::{Operation, RequestResult, UpstreamResult};
+use crate::metrics::{Operation, RequestResult};
 use crate::net::proxy_protocol;
 use crate::refusal::{Closing, End, Refusal};
+use crate::worker::sessions::Command;
 
 #[derive(Debug)]
 pub(super) struct Taken {
@@ -201,7 +202,8 @@ impl Session {
         let parsed = bind_request::parse(request, peek).ok();
         match (BindPlan::of(self, parsed.as_ref(), now), parsed) {
             (BindPlan::Answer { verdict, name, password }, Some(parsed))
-                if self.worker.with_settings(|settings| settings.answer_delay.is_zero()) =>
+                if !verdict.is_unconfirmed()
+                    && self.worker.with_settings(|settings| settings.answer_delay.is_zero()) =>
             {
                 self.become_anonymous();
                 verdict.write_response_to(parsed.name, to_client, peek.message_id, parsed.asks_for_password_policy());
@@ -321,7 +323,11 @@ impl Session {
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
         let class = Class::of(request, peek);
+        if self.is_at_revoked_server() {
+            return Handled::Needs(SessionStep::Commanded(Command::FollowServer));
+        }
         if self.should_return_connection_for_probe(now)
+            || self.link.is_due_to_test_standby(&self.worker, peek)
             || !self.link.is_attached_for(&self.worker, request, peek, class)
         {
             // The session cannot leave a shared connection while the directory answers on it.
@@ -352,27 +358,11 @@ impl Session {
             self.record_forwarding();
         }
         self.watch_write(request, peek);
+        self.observe_search(request, peek);
         if !self.forward_in_place(request) {
             to_upstream.extend_from_slice(self.with_client_address(request, peek).as_deref().unwrap_or(request));
         }
         Handled::Done
-    }
-
-    /// Answers the extended operations that the directory has not answered in time, and abandons them.
-    pub(super) fn expire_extended(&mut self) {
-        let now = self.worker.now();
-        let timeout = self.worker.with_settings(|settings| settings.request_timeout);
-        let deadline =
-            ProcessTick(now.0.saturating_sub(u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX)).saturating_add(1));
-        for operation in self.operations.take_overdue_extended(deadline) {
-            let message_id = operation.message_id;
-            self.answer_between_messages(&self.give_up(operation, Refusal::TimedOut));
-            if let Some(mut attached) = self.link.traffic() {
-                attached.abandon(message_id);
-                attached.target().metrics.request(Operation::Extended, UpstreamResult::Timeout);
-                self.worker.shared.metrics.request(Operation::Extended, RequestResult::Error);
-            }
-        }
     }
 }
 

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
-use super::Session;
 use super::write_effects::OnSuccess;
+use super::{Session, SessionStep};
 use crate::access_log::record::Ending;
 use crate::codec::frame::{self, Peek};
 use crate::codec::{extended, oid, op, result};
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
-use crate::refusal::ErrorAnswer;
+use crate::refusal::Refusal;
 
 /// Size limit of an answer that is held back until it is complete, because its result code matters, as that of a
 /// password change does. If a longer answer arrives in parts, its code may be unreadable, and it then counts as a
@@ -28,8 +28,9 @@ impl Session {
         let mut tally = Tally::default();
         let mut at = 0;
         let mut pass_from = 0;
-        let mut lost = None;
-        while at < bytes.len() && lost.is_none() {
+        let mut step = None;
+        let lost = |detail: &str| Some(SessionStep::UpstreamLost(detail.to_owned()));
+        while at < bytes.len() && step.is_none() {
             self.insert_own_answers(&bytes[..at], &mut pass_from, to_client);
             let Some(mut attached) = self.link.traffic() else { break };
             if attached.is_mid_message() {
@@ -46,7 +47,7 @@ impl Session {
                     break;
                 }
                 Err(error) => {
-                    lost = Some(format!("not an LDAP answer: {error}"));
+                    step = lost(&format!("not an LDAP answer: {error}"));
                     break;
                 }
             };
@@ -72,15 +73,16 @@ impl Session {
                         at += message.len();
                         pass_from = at;
                     } else {
-                        lost = Some("the directory sent an answer with an unknown message ID".to_owned());
+                        step = lost("the directory sent an answer with an unknown message ID");
                     }
                 }
-                Passing::Disconnected => lost = Some("the directory sent a notice of disconnection".to_owned()),
+                Passing::Disconnected => step = lost("the directory sent a notice of disconnection"),
+                Passing::EmptyTestResult => step = Some(SessionStep::EmptyTestResult),
             }
         }
         self.insert_own_answers(&bytes[..at], &mut pass_from, to_client);
         self.count_tally(tally);
-        PassedOn { unchanged: pass_from..at, lost }
+        PassedOn { unchanged: pass_from..at, step }
     }
 
     /// Inserts the proxy's own waiting answers into the stream, if it is between two messages of the directory.
@@ -104,8 +106,8 @@ impl Session {
     }
 
     /// Answers the current request with an error of the proxy's own.
-    pub(super) fn answer_with_error(&mut self, request: &Peek, error: impl Into<ErrorAnswer>) {
-        let answer = self.error_for(request.message_id, request.op, error);
+    pub(super) fn answer_with_error(&mut self, request: &Peek, refusal: Refusal) {
+        let answer = self.error_for(request.message_id, request.op, refusal);
         self.answer_between_messages(&answer);
     }
 
@@ -170,11 +172,16 @@ impl Session {
         if matters && message.len() < peek.total && peek.total <= MAX_HELD_ANSWER_BYTES {
             return Passing::Hold;
         }
+        let code = result::code_of(message, peek);
+        if let Some(findings) = operation.observers.as_mut().and_then(|observers| observers.findings.take())
+            && !self.accepts_findings(findings, code, now)
+        {
+            return Passing::EmptyTestResult;
+        }
         let Some(operation) = self.operations.finish(peek.message_id) else { return Passing::Pass };
         if is_page {
             self.link.note_page(message, peek, now);
         }
-        let code = result::code_of(message, peek);
         self.tally(tally, AnswerKey { request: operation.request, code, taken: now.since(operation.since) });
         if let Some(mut observers) = operation.observers {
             if let Some(record) = &mut observers.record {
@@ -196,7 +203,7 @@ pub(super) struct PassedOn {
     /// The range of bytes that goes to the client unchanged, after the contents of `to_client`.
     pub(super) unchanged: Range<usize>,
     /// Set if the upstream connection cannot be used any more. Earlier answers are passed on all the same.
-    pub(super) lost: Option<String>,
+    pub(super) step: Option<SessionStep>,
 }
 
 /// A group of equal final answers from one read. Counting each answer separately costs more than passing it on, and
@@ -221,4 +228,6 @@ enum Passing {
     Drop,
     /// The answer is a notice of disconnection.
     Disconnected,
+    /// The answer ends a search that has found nothing at a server that may be incomplete.
+    EmptyTestResult,
 }

@@ -4,7 +4,7 @@ use super::{Next, Session};
 use crate::codec::{build, code, oid};
 use crate::config::ListenerTls;
 use crate::net::stream::Transport;
-use crate::refusal::{Closing, End, ErrorAnswer, Refusal};
+use crate::refusal::{Closing, End, Refusal};
 
 impl Session {
     pub(super) async fn start_tls(&mut self, message_id: u32) -> Next {
@@ -20,9 +20,7 @@ impl Session {
             None
         };
         if let Some(refusal) = refusal {
-            self.answer_between_messages(
-                &ErrorAnswer::from(refusal).to_start_tls(message_id, self.client_for_refusal()),
-            );
+            self.answer_between_messages(&refusal.to_start_tls(message_id, self.client_for_refusal()));
             return Next::Continue;
         }
         if !self.client.unread.is_empty() {

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use bindproxy_core::time::ProcessTick;
 
+use super::findings::Findings;
 use super::write_effects::OnSuccess;
 use crate::access_log::Pending;
 use crate::access_log::record::Ending;
@@ -17,12 +18,14 @@ pub enum Watched {
     Write(Write),
 }
 
-/// The search cache and the access log, if they need to see an operation's answers. Most operations have neither, and
-/// so need no memory for them.
+/// The parts of the proxy that need to see an operation's answers. Most operations have none, and so need no memory for
+/// them.
 #[derive(Default)]
 pub struct Observers {
     pub watched: Option<Watched>,
     pub record: Option<Pending>,
+    /// Set for a search at a server that is not healthy.
+    pub findings: Option<Findings>,
 }
 
 impl Observers {
@@ -30,6 +33,9 @@ impl Observers {
     pub fn add(&mut self, message: &[u8], peek: &Peek) {
         if let Some(Watched::Search(fetch)) = &mut self.watched {
             fetch.add(message, peek);
+        }
+        if let Some(findings) = &mut self.findings {
+            findings.add(message, peek);
         }
         if let Some(record) = &mut self.record {
             record.add_entries((peek.op == op::SEARCH_RESULT_ENTRY).into());
@@ -71,7 +77,7 @@ pub struct Operations {
     /// The highest message ID so far. Clients count upwards, so a new ID is usually above it, and the list need not be
     /// searched for a duplicate.
     highest_started: u32,
-    /// The highest message ID of an operation that was abandoned or timed out. Late answers may still arrive for IDs up
+    /// The highest message ID of an operation that was abandoned. Late answers may still arrive for IDs up
     /// to this one.
     highest_given_up: u32,
     last_is_ambiguous: bool,
@@ -115,6 +121,13 @@ impl Operations {
         }
     }
 
+    /// Notes what the search that was just started finds.
+    pub fn observe_last(&mut self, findings: Findings) {
+        if let Some(last) = self.list.back_mut() {
+            last.observers.get_or_insert_default().findings = Some(findings);
+        }
+    }
+
     pub fn fetches(&mut self) -> impl Iterator<Item = &mut Fetch> {
         self.list.iter_mut().filter_map(Outstanding::fetch)
     }
@@ -151,12 +164,14 @@ impl Operations {
         std::mem::take(&mut self.list).into()
     }
 
-    /// Removes the extended operations that were forwarded before `deadline`.
-    pub fn take_overdue_extended(&mut self, deadline: ProcessTick) -> Vec<Outstanding> {
-        let overdue = |operation: &Outstanding| operation.request == op::EXTENDED_REQUEST && operation.since < deadline;
-        let (overdue, kept): (Vec<_>, Vec<_>) = self.take_all().into_iter().partition(overdue);
-        self.list = kept.into();
-        overdue
+    /// Iterates over the tags of the requests.
+    pub fn requests(&self) -> impl Iterator<Item = u8> {
+        self.list.iter().map(|operation| operation.request)
+    }
+
+    /// Returns when the oldest operation that expects a final answer was forwarded.
+    pub fn waiting_since(&self) -> Option<ProcessTick> {
+        self.list.iter().find(|operation| !operation.is_endless).map(|operation| operation.since)
     }
 
     /// Returns whether operations are outstanding, and all of them are searches that never end.
@@ -207,10 +222,8 @@ mod tests {
     fn only_extended_operations_time_out() {
         let mut operations = Operations::default();
         operations.start(operation(1, op::SEARCH_REQUEST, 1));
-        operations.start(operation(2, op::EXTENDED_REQUEST, 1));
+        operations.start(operation(2, op::EXTENDED_REQUEST, 2));
         operations.start(operation(3, op::EXTENDED_REQUEST, 50));
-        let overdue = operations.take_overdue_extended(ProcessTick(10));
-        assert_eq!(overdue.iter().map(|operation| operation.message_id).collect::<Vec<_>>(), [2]);
-        assert_eq!(operations.len(), 2);
+        assert_eq!(operations.oldest_extended(), Some(ProcessTick(2)));
     }
 }

@@ -10,7 +10,7 @@ use bindproxy_core::time::ProcessTick;
 use super::link::OwnConnection;
 use super::{Next, Session};
 use crate::net::tunnel::{Broken, Tunnel};
-use crate::refusal::{Closing, End};
+use crate::refusal::{Closing, End, Unanswered};
 use crate::upstream::health::advice::Advice;
 use crate::worker::sessions::{Command, Phase};
 
@@ -37,6 +37,10 @@ impl Session {
                 Command::CloseAged if quiet => return Next::End(Closing::Age.into()),
                 Command::Drain if quiet => return Next::End(End::Drain),
                 Command::Close => return Next::End(End::Drain),
+                Command::FollowServer if self.is_at_revoked_server() => {
+                    return Next::End(Closing::ServerRemoved.into());
+                }
+                Command::FollowServer if self.has_sent_in_vain() => return Next::End(Unanswered::TimedOut.into()),
                 Command::FollowServer => match self.advice() {
                     Advice::CutOff => return Next::End(self.reason_for_leaving().into()),
                     Advice::Leave if quiet => return Next::End(self.reason_for_leaving().into()),
@@ -47,6 +51,13 @@ impl Session {
                 Command::Detach | Command::CloseExchange | Command::CloseUnfinished | Command::ExpireExtended => {}
             }
         }
+    }
+
+    /// The proxy cannot see requests here. But if bytes have passed since the server fell silent, they were the client's.
+    fn has_sent_in_vain(&self) -> bool {
+        let (now, sent) = (self.worker.now(), self.handle.last_activity());
+        self.link.attached().is_some_and(|it| it.address().silence(now) > now.since(sent) + IDLE_AFTER_SILENCE)
+            && self.waits_in_vain(sent)
     }
 
     fn poll_tunnel(

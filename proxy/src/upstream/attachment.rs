@@ -11,6 +11,7 @@ use super::connection::exclusive::ExclusiveConnection;
 use super::connection::{PROBE_AFTER_IDLE, ServerState};
 use super::server::Target;
 use super::server::addresses::Address;
+use super::server::route::Route;
 use super::shared::channel::Channel;
 use super::shared::membership::Membership;
 use crate::codec::build;
@@ -98,6 +99,13 @@ impl Attachment {
         match self {
             Self::Own(own, _) => own.target(),
             Self::Shared(channel) => channel.target(),
+        }
+    }
+
+    pub fn route(&self) -> Option<&Route> {
+        match self {
+            Self::Own(own, _) => own.route(),
+            Self::Shared(channel) => channel.route(),
         }
     }
 

@@ -9,20 +9,19 @@ use super::discover::endpoints::Endpoints;
 use super::discover::listing::UNLISTED_GRACE;
 use super::server::route::{Route, Routes, Standing};
 use super::server::{Target, TargetAddress};
-use super::targets::Targets;
+use super::targets::{Removal, Targets};
 
 /// Updates the standing of all routes. Called every second.
 pub fn review(routes: &Routes, targets: &Targets, now: ProcessTick) {
     routes.review(|route| {
-        let listed = targets.upstreams().iter().any(|it| it.iter().any(|target| allows(route, it, target)));
-        let unlisted =
-            targets.upstreams().iter().any(|it| it.unlisted().iter().any(|target| allows(route, it, target)));
         let standing = route.standing();
         let gone_since = if let Standing::Unlisted { since } = standing { since } else { now };
         match standing {
-            _ if listed => Standing::Current,
-            _ if unlisted => Standing::Unlisted { since: gone_since },
-            _ if !has_proven_server(targets) => Standing::Outdated,
+            _ if is_listed(route, targets) => Standing::Current,
+            _ if is_unlisted(route, targets) => Standing::Unlisted { since: gone_since },
+            _ if targets.removal == Removal::AtOnce => Standing::Revoked,
+            Standing::Revoked => standing,
+            _ if targets.removal == Removal::WhenReplaced && !has_proven_server(targets) => Standing::Outdated,
             Standing::Retired { .. } => standing,
             Standing::Current | Standing::Unlisted { .. } | Standing::Outdated => {
                 let is_untrusted = targets.with_unlisted().any(|target| leads_to(route, target));
@@ -37,7 +36,7 @@ pub fn warnings(routes: &Routes) -> BTreeSet<String> {
     let warning = |route: &Arc<Route>| {
         let endpoint = &route.target.endpoint;
         let outlook = match route.standing() {
-            Standing::Current => return None,
+            Standing::Current | Standing::Revoked => return None,
             Standing::Unlisted { .. } => {
                 return Some(format!(
                     "connections to {endpoint} are still open, but DNS no longer lists that server; they are closed if it \
@@ -54,8 +53,20 @@ pub fn warnings(routes: &Routes) -> BTreeSet<String> {
     routes.open().iter().filter_map(warning).collect()
 }
 
-/// A new server counts as up until it fails. If that were enough, a forced change to a server that is down would
-/// disconnect the only clients that still work.
+pub fn is_allowed(route: &Route, targets: &Targets) -> bool {
+    is_listed(route, targets) || is_unlisted(route, targets)
+}
+
+fn is_listed(route: &Route, targets: &Targets) -> bool {
+    targets.upstreams().iter().any(|it| it.iter().any(|target| allows(route, it, target)))
+}
+
+fn is_unlisted(route: &Route, targets: &Targets) -> bool {
+    targets.upstreams().iter().any(|it| it.unlisted().iter().any(|target| allows(route, it, target)))
+}
+
+/// A new server counts as up until it fails. If that were enough, a change to a server that is down would disconnect the
+/// only clients that still work.
 fn has_proven_server(targets: &Targets) -> bool {
     targets.iter().any(|it| it.has_answered() && it.state.is_healthy() && it.state.addresses.has_working_one())
 }

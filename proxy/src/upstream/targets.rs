@@ -33,7 +33,7 @@ pub enum Tier {
     Down,
     /// It answers, but logins may fail there. That is worse for a client than waiting.
     Sick,
-    /// It rejects correct passwords with result 49. Even the `unavailable` (52) of a stalled server is better.
+    /// It rejects correct passwords with result 49. Even no answer from a stalled server is better.
     Empty,
 }
 
@@ -47,6 +47,17 @@ impl Tier {
             Self::Down
         }
     }
+}
+
+/// When clients must leave a server that a reload has removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Removal {
+    /// When another server works, and their requests have finished.
+    WhenReplaced,
+    /// When their requests have finished (SIGHUP).
+    WhenFinished,
+    /// `bindproxy reload --force`.
+    AtOnce,
 }
 
 #[derive(Clone)]
@@ -69,6 +80,7 @@ pub struct Targets {
     pub ttls: TtlRange,
     /// What the responses to binds mean.
     pub rules: VerdictRules,
+    pub removal: Removal,
 }
 
 impl Targets {
@@ -99,6 +111,7 @@ impl Targets {
             reader: Reader::build(loaded, metrics),
             lockout: config.lockout_policy.as_ref().map(Lockout::from),
             in_shadow: config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Shadow)),
+            removal: Removal::WhenReplaced,
             rules: VerdictRules::new(&config.cache.verdicts),
             ttls: TtlRange {
                 first_ttl: config.cache.first_ttl_seconds.duration(),
@@ -113,20 +126,25 @@ impl Targets {
     fn with_servers(mut self) -> Arc<Self> {
         self.list = self.upstreams.iter().flat_map(|upstream| upstream.iter()).cloned().collect();
         if let Some(reader) = &self.reader {
-            let rank = |upstream: &&Arc<Endpoints>| (upstream.configured.weight == 0, upstream.configured.priority);
-            let best = self.upstreams.iter().min_by_key(rank).and_then(|upstream| upstream.iter().next());
-            reader.prefer(best.map(|target| target.name.clone()));
+            reader.prefer(self.preferred().map(|target| target.name.clone()));
         }
         Arc::new(self)
     }
 
-    pub fn with_reader(&self, reader: Option<Arc<Reader>>) -> Arc<Self> {
-        Self { reader, ..self.clone() }.with_servers()
+    pub fn after_reload(&self, reader: Option<Arc<Reader>>, removal: Removal) -> Arc<Self> {
+        Self { reader, removal, ..self.clone() }.with_servers()
+    }
+
+    /// Returns the server at which the service account has an attempt of its own.
+    pub fn preferred(&self) -> Option<&Arc<Target>> {
+        let rank = |upstream: &&Arc<Endpoints>| (upstream.configured.weight == 0, upstream.configured.priority);
+        self.upstreams.iter().min_by_key(rank)?.iter().next()
     }
 
     /// Returns these upstreams with `after` in the place of `before`, or `None` if `before` is not among them.
     pub fn replacing(&self, before: &Arc<Endpoints>, after: Arc<Endpoints>) -> Option<Arc<Self>> {
-        let mut next = self.clone();
+        // A server that DNS drops later was not removed by force.
+        let mut next = Self { removal: Removal::WhenReplaced, ..self.clone() };
         *next.upstreams.iter_mut().find(|upstream| Arc::ptr_eq(upstream, before))? = after;
         Some(next.with_servers())
     }
@@ -173,7 +191,7 @@ impl Targets {
             return order;
         }
         // All others follow, whatever their state is by now. If we listed only those that are down or sick, a server
-        // that comes up between the two passes would be in neither list, and a client would get 52 if it were the only
+        // that comes up between the two passes would be in neither list, and a client would fail if it were the only
         // one.
         for target in self.order(name, counter, |_| true) {
             if !order.iter().any(|(listed, _)| Arc::ptr_eq(listed, target)) {
@@ -181,7 +199,7 @@ impl Targets {
             }
         }
         order.sort_by_key(|(_, tier)| *tier);
-        // A server that has been silent for long is left out, so that in an outage clients get 52 at once instead of
+        // A server that has been silent for long is left out, so that in an outage clients fail at once instead of
         // waiting. A health check brings it back. Without health checks, one client a second may try it.
         let is_due = |state: &TargetState| !self.policy.health_check.enabled && state.may_probe(now);
         order.retain(|(target, _)| {
@@ -342,6 +360,15 @@ impl Targets {
         self.iter().flat_map(|target| target.state.addresses.complete(now)).collect()
     }
 
+    /// Returns a server that lacks only its `contextCSN`, if all complete servers have lost their database.
+    pub fn standby_for_searches(&self, now: ProcessTick) -> Option<&Arc<Target>> {
+        let may_be_complete = |it: &Arc<Address>| it.health().may_be_complete();
+        let mut standbys = self.iter().filter(|target| target.state.only_lacks_entries());
+        let standby = standbys.find(|target| target.state.addresses.listed().iter().any(may_be_complete))?;
+        let preferred = self.complete_addresses(now);
+        (!preferred.is_empty() && preferred.iter().all(|it| it.health().has_lost_database(now))).then_some(standby)
+    }
+
     /// Returns true if `address` lacks entries, while another one has them and is at worst slow.
     #[inline]
     pub fn is_outranked(&self, address: &Address, now: impl FnOnce() -> ProcessTick) -> bool {
@@ -362,8 +389,12 @@ impl Targets {
     /// Returns what a session should do about its connection on `route`.
     pub fn advice(&self, route: &Route, opened: ProcessTick, now: ProcessTick) -> Advice {
         let address = &route.address;
-        if let Standing::Retired { since, finish_by: _ } = route.standing() {
-            return Advice::at_removed_server(address.last_heard().max(since), &self.policy.health_check, now);
+        match route.standing() {
+            Standing::Revoked => return Advice::CutOff,
+            Standing::Retired { since, finish_by: _ } => {
+                return Advice::at_removed_server(address.last_heard().max(since), &self.policy.health_check, now);
+            }
+            Standing::Current | Standing::Unlisted { .. } | Standing::Outdated => {}
         }
         if address.is_healthy() {
             return Advice::Stay;
@@ -383,7 +414,7 @@ impl Targets {
         // A test that times out costs its client the connection. Unless another server works, the client would stay
         // anyway, so in a pause of the only server the test could only do harm.
         address.health().has_recent_failure()
-            && self.has_serving_server()
+            && (self.has_serving_server() || address.needs_sign_of_life(now))
             && target.begin_test(address, &self.policy.health_check, now)
     }
 
@@ -397,6 +428,12 @@ impl Targets {
             let addresses = target.state.addresses.listed();
             addresses.is_empty() || addresses.iter().any(serves)
         })
+    }
+
+    /// Returns true if a server has neither failed nor lost a connection since it last answered.
+    pub fn has_untroubled_server(&self) -> bool {
+        let mut working = self.list.iter().filter(|target| !target.state.has_recent_failure());
+        working.any(|target| target.state.addresses.listed().iter().any(|address| !address.has_recent_failure()))
     }
 
     /// Returns whether a session may have a connection that it should leave.

@@ -91,6 +91,8 @@ pub enum Order {
     ShedIdle(Arc<str>),
     /// Make idle sessions give their upstream connections back if they can, because other sessions wait for one.
     ReturnIdle,
+    /// Check the sessions and the idle connections now, instead of within a second.
+    Sweep,
     /// Close the listeners; connected clients are still served.
     StopAccepting,
     /// Finish outstanding requests, and disconnect idle clients.
@@ -293,6 +295,7 @@ impl Worker {
             }
             Order::ShedIdle(upstream) => _ = self.pool.close_one_idle(&upstream),
             Order::ReturnIdle => self.sessions.return_idle(),
+            Order::Sweep => self.sweep(),
             // Handled in `run`.
             Order::Stop => {}
             Order::StopAccepting => self.stop_accepting.notify_waiters(),
@@ -321,6 +324,8 @@ impl Worker {
         let clients = workers.map(|worker| worker.sessions.load(Ordering::Relaxed)).sum();
         let mut limits = self.with_settings(|settings| settings.time_limits(clients, self.is_draining()));
         limits.has_connections_to_move |= self.shared.dialer.routes.has_retired();
+        limits.has_hopeless_waits = self.shared.dialer.reachability.is_cut_off()
+            || self.with_settings(|settings| settings.targets.standby_for_searches(now).is_some());
         self.sessions.sweep(now, &limits);
     }
 

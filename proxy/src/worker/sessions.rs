@@ -36,6 +36,8 @@ pub struct TimeLimits {
     pub clients_are_many: bool,
     /// True while a session may have a connection to a server that it should leave.
     pub has_connections_to_move: bool,
+    /// True while a request may be waiting for a server that will not answer it.
+    pub has_hopeless_waits: bool,
     pub draining: bool,
 }
 
@@ -56,7 +58,7 @@ pub enum Command {
     Close,
     /// Close, because the rest of a request did not arrive in time.
     CloseUnfinished,
-    /// Answer the extended operations that the directory has not answered in time.
+    /// Close, because the directory has not answered an extended operation in time.
     ExpireExtended,
     /// Give the upstream connection up if the health of the servers asks for that.
     FollowServer,
@@ -107,6 +109,14 @@ impl SessionHandle {
     /// Records activity at `now`.
     pub fn touch(&self, now: ProcessTick) {
         self.last_activity.set(now);
+    }
+
+    pub fn age(&self, now: ProcessTick) -> Duration {
+        now.since(self.opened)
+    }
+
+    pub fn last_activity(&self) -> ProcessTick {
+        self.last_activity.get()
     }
 
     /// Returns the time since the last activity.
@@ -238,6 +248,7 @@ impl SessionTable {
                 None
             };
             let may_move = limits.has_connections_to_move && session.has_own_connection.get()
+                || limits.has_hopeless_waits && phase == Phase::Working
                 || session.failing_back_since.get().is_some();
             if let Some(command) = command.or(session.command.get()).or(may_move.then_some(Command::FollowServer)) {
                 session.tell(command);
@@ -276,6 +287,7 @@ mod tests {
         upstream_is_nearly_full: false,
         clients_are_many: false,
         has_connections_to_move: false,
+        has_hopeless_waits: false,
         draining: false,
     };
 

@@ -126,6 +126,7 @@ impl Settings {
             upstream_is_nearly_full: self.targets.iter().any(|target| target.state.capacity.is_nearly_full()),
             clients_are_many: clients >= self.max_clients - self.max_clients / 5,
             has_connections_to_move: self.targets.has_connections_to_move(),
+            has_hopeless_waits: false,
             draining,
         }
     }

@@ -402,6 +402,34 @@ impl Connection {
         self.ask(&request::bind(name, password)).code()
     }
 
+    /// Like [`Connection::call`], but the connection may end first. The answers then lack the final one.
+    pub fn try_call(&mut self, operation: &[u8]) -> Vec<Frame> {
+        let id = self.next_id();
+        let mut frames: Vec<Frame> = Vec::new();
+        // The next read shows whether the connection has ended.
+        let _ = self.try_send(&request::message(id, operation));
+        while !frames.last().is_some_and(Frame::is_final) {
+            match self.try_frame() {
+                Ok(Some(frame)) if frame.message_id() == id => frames.push(frame),
+                Ok(Some(frame)) => panic!("an answer to something else: {frame:?}"),
+                Ok(None) => break,
+                Err(error) if error.kind() == io::ErrorKind::ConnectionReset => break,
+                Err(error) => panic!("the server neither closed the connection nor answered: {error}"),
+            }
+        }
+        frames
+    }
+
+    /// Sends `operation`, and returns its result code, or `None` if the connection ends without one.
+    pub fn try_code(&mut self, operation: &[u8]) -> Option<u32> {
+        self.try_call(operation).pop().filter(Frame::is_final).map(|frame| frame.code())
+    }
+
+    /// Sends a simple bind, and returns its result code, or `None` if the connection ends without one.
+    pub fn try_bind(&mut self, name: &str, password: impl AsRef<[u8]>) -> Option<u32> {
+        self.try_code(&request::bind(name, password))
+    }
+
     /// Reads one attribute of an entry.
     pub fn values(&mut self, dn: &str, attribute: &str) -> Vec<Vec<u8>> {
         let search = request::search(dn, Scope::Base, &request::present("objectClass"), &[attribute], 0);

@@ -6,9 +6,7 @@ use std::net::SocketAddr;
 use super::{name, socket, trusted_network};
 use crate::problem::Report;
 use crate::tree::{element, quoted};
-use crate::{
-    ClientCertificate, Config, Listener, ListenerTls, ProxyProtocol, ServerTls, Upstream, UpstreamTlsMode, WhenDown,
-};
+use crate::{ClientCertificate, Config, Listener, ListenerTls, ProxyProtocol, ServerTls, Upstream, UpstreamTlsMode};
 
 /// Checks `listeners` and `serverTLS`, and that `admin.address` is not that of a listener.
 pub(super) fn check(config: &Config, report: &mut Report) {
@@ -37,7 +35,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
             );
         }
         check_protocol(report, &path, listener);
-        when_down(report, &path, listener, config);
+        when_down(report, &path, listener);
         clear_text(report, &path, listener, &config.upstreams);
         if let Some(proxy_protocol) = &listener.proxy_protocol {
             check_proxy_protocol(report, &format!("{path}.proxyProtocol"), listener, proxy_protocol);
@@ -128,17 +126,10 @@ fn check_protocol(report: &mut Report, path: &str, listener: &Listener) {
     }
 }
 
-fn when_down(report: &mut Report, path: &str, listener: &Listener, config: &Config) {
-    let field = format!("{path}.whenDown");
+fn when_down(report: &mut Report, path: &str, listener: &Listener) {
     if listener.relay.is_some() && listener.when_down.is_some() {
+        let field = format!("{path}.whenDown");
         report.problem(field, &[&format!("{path}.relay")], "a relay has no directory servers", "remove it");
-    } else if listener.when_down == Some(WhenDown::Refuse) && !config.upstream_policy.health_check.enabled {
-        report.problem(
-            field,
-            &["upstreamPolicy.healthCheck"],
-            "only a health check can open the listener again",
-            "set `upstreamPolicy.healthCheck.enabled: true`, or remove whenDown",
-        );
     }
 }
 

@@ -42,9 +42,9 @@ pub struct Observed {
 pub fn assess(options: &Options<'_>, survey: Survey<'_>, observed: Observed) -> Safety {
     match survey {
         Survey::Known(directory) => of_server(options, Some(directory), observed),
-        // A written policy would otherwise be judged as if the accounts could not be read, and the reboot of one domain
+        // The server would otherwise be judged as if it hid its policy or its accounts, and the reboot of one domain
         // controller would raise the alarm.
-        Survey::Down if options.reads_accounts && options.lockout.is_some() && !options.in_shadow => Safety::Down,
+        Survey::Down if options.reads_accounts && !(options.in_shadow && options.lockout.is_some()) => Safety::Down,
         Survey::Unread | Survey::Down => of_server(options, None, observed),
         // Otherwise, every start with `softLockout` would report unprotected accounts for a moment.
         Survey::Pending => {

@@ -94,16 +94,17 @@ impl<W> BindCache<W> {
     }
 
     /// Returns an answer that a directory has really given to a wrong password: the latest one for this name, or else
-    /// one that may be shown to any name.
+    /// one that may be shown to any name. An unconfirmed one would show an attacker which guesses were never checked.
     pub(crate) fn usual_refusal(&self, name: &NameKey) -> Option<Arc<Verdict>> {
         let latest = self.shards.lock(name).entries.latest_answer(name);
-        latest.or_else(|| self.general_refusal())
+        latest.filter(|it| !it.is_unconfirmed()).or_else(|| self.general_refusal())
     }
 
     /// Returns an answer to a wrong password that may be shown to any name. Bob must not hear that his password has
     /// expired because Alice's has.
     pub(crate) fn general_refusal(&self) -> Option<Arc<Verdict>> {
-        self.verdicts.lock().find(|it| self.classify(it) == VerdictClass::WrongPassword && !it.tells_of_expiry())
+        let is_general = |it: &Verdict| !it.tells_of_expiry() && !it.is_unconfirmed();
+        self.verdicts.lock().find(|it| self.classify(it) == VerdictClass::WrongPassword && is_general(it))
     }
 
     /// Returns false for an answer with code 49 that no rule knows.

@@ -17,6 +17,10 @@ const APACHE_DS_BEFORE_NAME: &[u8] = b"INVALID_CREDENTIALS: Bind failed: ERR_229
 /// FreeIPA's answer to every password of an account that has no grace login left.
 const FREE_IPA_EXPIRED: &[u8] = b"Password is expired.\n";
 
+/// The control that marks an [unconfirmed](Verdict::unconfirmed) rejection. It is not critical, and its OID is derived
+/// from a UUID (ITU-T X.667).
+const UNCONFIRMED: &[u8] = b"\x30\x2E\x04\x2C2.25.191403262530815729647351790428153604117";
+
 /// success and saslBindInProgress (RFC 4511 section 4.1.9). They are never accepted from a peer, so that a faulty peer
 /// cannot log anyone in.
 const SUCCESS: u32 = 0;
@@ -104,6 +108,21 @@ impl Verdict {
             password_expired_control: response.controls.find(NETSCAPE_PASSWORD_EXPIRED).is_some(),
             lacks_name: response.diagnostic == APACHE_DS_BEFORE_NAME,
         })
+    }
+
+    /// Returns this rejection, marked as that of a server which may lack the account. It keeps the password from the
+    /// directory like any other, but no client is told that its password is incorrect. As a control, the mark reaches the
+    /// other members and the state file.
+    #[must_use]
+    pub fn unconfirmed(&self) -> Self {
+        let (before, after) = self.bytes.split_at(self.controls_end as usize);
+        let controls_end = narrow(before.len() + UNCONFIRMED.len());
+        Self { bytes: [before, UNCONFIRMED, after].concat().into(), controls_end, ..*self }
+    }
+
+    #[inline]
+    pub fn is_unconfirmed(&self) -> bool {
+        self.bytes[self.operation_end as usize..self.controls_end as usize].ends_with(UNCONFIRMED)
     }
 
     /// Returns the answer without the name in it, if it is known to have one. [`Self::write_response_to`] puts a name back.

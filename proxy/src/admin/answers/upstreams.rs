@@ -105,6 +105,7 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints, circumstances: Cir
         .filter_map(|target| Some(assess(Some(target), Survey::Known(&*reader?.directory(&target.name)?))));
     let unread = match accounts {
         _ if !reason.is_up() => Survey::Down,
+        _ if reader.is_some_and(|reader| servers.iter().all(|it| reader.has_met_outage(&it.name))) => Survey::Down,
         None => Survey::Pending,
         Some(_) => Survey::Unread,
     };

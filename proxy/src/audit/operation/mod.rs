@@ -84,7 +84,7 @@ impl<'a> Shown<'a> {
     fn outcome(&self) -> Outcome {
         let is_compare = matches!(self.record.request, Request::Compare { .. });
         match (self.record.ending, self.record.ending.code()) {
-            (Ending::LoginContinues(_) | Ending::CutOff(_), _) | (_, None) => Outcome::Unknown,
+            (Ending::LoginContinues(_) | Ending::CutOff, _) | (_, None) => Outcome::Unknown,
             (_, Some(code::SUCCESS)) => Outcome::Success,
             (_, Some(COMPARE_FALSE | COMPARE_TRUE)) if is_compare => Outcome::Success,
             (_, Some(_)) => Outcome::Failure,
@@ -143,7 +143,7 @@ impl<'a> Shown<'a> {
             Ending::EqualBind(_) => (Some("equal-bind"), None),
             Ending::Refused(_) => (Some("proxy"), None),
             Ending::Abandoned => (None, Some("abandoned")),
-            Ending::CutOff(code) => (code.map(|_| "proxy"), Some("cut-off")),
+            Ending::CutOff => (None, Some("cut-off")),
         };
         details.optional_text("cluster", self.reporter.cluster);
         details.text("listener", &connection.listener);

@@ -48,7 +48,7 @@ fn every_record() -> Vec<AccessRecord> {
     let sasl = Identity::Sasl { mechanism: "GSSAPI".into() };
     let mut records = Vec::new();
     for identity in [Identity::Named(ALICE.into()), Identity::Anonymous, sasl, Identity::Unknown] {
-        for ending in [Ending::Directory(Some(0)), Ending::Refused(52), Ending::Abandoned, Ending::CutOff(Some(52))] {
+        for ending in [Ending::Directory(Some(0)), Ending::Refused(52), Ending::Abandoned, Ending::CutOff] {
             let requests = [Some(ALICE), None].into_iter().flat_map(requests);
             records.extend(requests.map(|request| record(request, identity.clone(), ending)));
         }
@@ -131,7 +131,7 @@ fn a_timestamp_has_milliseconds() {
 
 #[test]
 fn a_write_whose_answer_was_lost_is_no_failure() {
-    let endings = [Ending::CutOff(Some(52)), Ending::Refused(52)];
+    let endings = [Ending::CutOff, Ending::Refused(52)];
     let write = |ending| record(requests(Some(ALICE)).remove(5), Identity::Anonymous, ending);
     let events = events(AuditFormat::ECS, &endings.map(write));
     assert_eq!([&events[0]["event"]["outcome"], &events[1]["event"]["outcome"]], ["unknown", "failure"]);

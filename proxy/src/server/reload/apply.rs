@@ -8,15 +8,17 @@ use super::{ReloadError, Reloader, unix_now};
 use crate::cluster::start::key_ids;
 use crate::config::{Loaded, Material};
 use crate::server::coordinate_reader;
+use crate::upstream::check::checker;
 use crate::upstream::check::refresh::Change;
 use crate::upstream::reader::ServerChange;
 use crate::upstream::server::Target;
-use crate::upstream::succession;
+use crate::upstream::targets::Removal;
+use crate::upstream::{removed_servers, succession};
 use crate::worker::Order;
 use crate::worker::settings::{self, Settings};
 
 impl Reloader {
-    pub(super) async fn apply(&self, loaded: &Loaded) -> Result<(), ReloadError> {
+    pub(super) async fn apply(&self, loaded: &Loaded, removal: Removal) -> Result<(), ReloadError> {
         let present = self.settings.load_full();
         let relays = self.relays.prepare(loaded, &self.shared.metrics)?;
         let next = Settings::build(loaded, &self.shared.metrics, Some(&present))?;
@@ -24,8 +26,9 @@ impl Reloader {
         let next = next.discovered(&self.shared.dialer).await;
         let removed = succession::hand_over(&present.targets, &next.targets, &self.shared.dialer).await;
         let change = ServerChange::new(loaded, next.targets.with_unlisted(), present.targets.reader.as_deref());
-        let next = next.with_targets(next.targets.with_reader(change.reader(&self.shared.metrics)));
+        let next = next.with_targets(next.targets.after_reload(change.reader(&self.shared.metrics), removal));
         if let Some(reader) = &next.targets.reader {
+            reader.follow_servers(next.targets.with_unlisted(), next.targets.preferred());
             self.trial.pass_rejections_to(reader, &change);
         }
         coordinate_reader(&next, &self.shared);
@@ -46,6 +49,10 @@ impl Reloader {
         self.shared.gate.sprays().configure(&loaded.config);
         self.relays.adopt(relays, &self.shared.metrics);
         self.activate(&next);
+        if removal != Removal::WhenReplaced {
+            removed_servers::review(&self.shared.dialer.routes, &next.targets, self.shared.clock.now());
+            self.shared.order_all(&Order::Sweep);
+        }
         self.withdraw_failures_of(&removed);
         let kept: Vec<String> = loaded.config.upstreams.iter().map(|upstream| upstream.name.clone()).collect();
         self.shared.metrics.retain_upstreams(&kept);
@@ -60,6 +67,11 @@ impl Reloader {
         let _permit = self.change_lock.acquire().await;
         let present = self.settings.load_full();
         if let Some(targets) = change.applied_to(&present.targets) {
+            if let Some(reader) = &targets.reader {
+                reader.follow_servers(targets.with_unlisted(), targets.preferred());
+            }
+            // What only an unlisted server has shown must not count against the others until their next check.
+            checker::compare(&targets, None, self.shared.clock.now());
             let next = present.with_targets(targets);
             self.activate(&next);
             self.shared.metrics.connections_limit(next.max_clients);

@@ -30,6 +30,7 @@ use crate::readiness::Reach;
 use crate::relay::{RelayError, Relays};
 use crate::upstream::discover::endpoints::TargetError;
 use crate::upstream::reader::Trial;
+use crate::upstream::targets::Removal;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
@@ -72,7 +73,20 @@ enum Cause {
     /// No server answered at the last attempt.
     Retry,
     /// SIGHUP or `bindproxy reload --force`, which ask no server.
-    Insistence,
+    Insistence(Removal),
+}
+
+impl Cause {
+    fn removal(self) -> Removal {
+        match self {
+            Self::Change | Self::Retry => Removal::WhenReplaced,
+            Self::Insistence(removal) => removal,
+        }
+    }
+
+    fn insists(self) -> bool {
+        matches!(self, Self::Insistence(_))
+    }
 }
 
 /// One reload, with the answers that it has got so far.
@@ -232,7 +246,7 @@ impl Reloader {
     /// Loads and applies the configuration, whether or not its servers answer. An error is logged, counted and shown in
     /// `/configz`.
     pub async fn reload(&self) {
-        self.reload_for(Cause::Insistence).await;
+        self.reload_for(Cause::Insistence(Removal::WhenFinished)).await;
     }
 
     /// Holds no lock while it asks servers, so that one that hangs holds up neither a correction nor DNS discovery. The
@@ -267,7 +281,7 @@ impl Reloader {
         let applied = match restart_only {
             Err(error) => Err(error),
             Ok(()) => match self.answer_for(&loaded, attempt)? {
-                Ok(()) => self.apply(&loaded).await,
+                Ok(()) => self.apply(&loaded, attempt.cause.removal()).await,
                 Err(faults) => Err(ReloadError::NoServerAnswers(faults)),
             },
         };
@@ -286,7 +300,7 @@ impl Reloader {
     /// Returns what the servers of `candidate` have answered, or a good answer if they need not be asked.
     fn answer_for(&self, candidate: &Loaded, attempt: &Attempt) -> Result<Answer, NotAsked> {
         let servers = Servers::of(candidate);
-        let is_required = attempt.cause != Cause::Insistence && self.guards_servers();
+        let is_required = !attempt.cause.insists() && self.guards_servers();
         if !is_required || servers == Servers::of(&self.active.lock().loaded) {
             return Ok(Ok(()));
         }
@@ -350,7 +364,7 @@ impl Reloader {
 
 impl Reload for Reloader {
     fn on_request(self: Arc<Self>, ReloadRequest { force }: ReloadRequest) -> Awaited<'static, ReloadReport> {
-        let cause = if force { Cause::Insistence } else { Cause::Change };
+        let cause = if force { Cause::Insistence(Removal::AtOnce) } else { Cause::Change };
         let reloader = self.clone();
         // A task of its own, so that a client that hangs up leaves no configuration half applied.
         let reload = tokio::spawn(async move { reloader.reload_for(cause).await });

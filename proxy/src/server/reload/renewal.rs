@@ -5,9 +5,10 @@
 
 use std::path::PathBuf;
 
-use super::{Attempt, Cause, NotAsked, Reloader};
+use super::{Attempt, NotAsked, Reloader};
 use crate::config::{self, Config, Loaded};
 use crate::server::new_servers::Servers;
+use crate::upstream::targets::Removal;
 
 /// The changed files that were not taken.
 #[derive(Default)]
@@ -44,7 +45,7 @@ impl Reloader {
         {
             return Ok(waiting);
         }
-        match self.apply(&renewed).await {
+        match self.apply(&renewed, Removal::WhenReplaced).await {
             Ok(()) => {
                 self.announce_material(&renewed);
                 tracing::info!(hash = %renewed.hash, "reloaded the files that the active configuration refers to");
@@ -58,7 +59,7 @@ impl Reloader {
     fn accepts_tls_files(&self, renewed: &Loaded, attempt: &Attempt) -> Result<bool, NotAsked> {
         // SIGHUP insists on the new configuration, which was rejected. It must not force a part of it, such as a new CA,
         // onto the current servers. The next poll asks them.
-        if attempt.cause == Cause::Insistence && self.guards_servers() {
+        if attempt.cause.insists() && self.guards_servers() {
             return Ok(false);
         }
         Ok(self.answer_for(renewed, attempt)?.is_ok())

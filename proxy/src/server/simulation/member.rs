@@ -58,6 +58,7 @@ impl Member {
             tls: ListenerTls::Disabled,
             require_tls: false,
             cache_mode: None,
+            when_down: crate::config::WhenDown::Refuse,
             proxy_protocol: None,
             relay: None,
             metrics: shared.metrics.listener("ldap"),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::BindExchange;
 use crate::net::stream::Liveness;
-use crate::refusal::{ErrorAnswer, Refusal};
+use crate::refusal::Unanswered;
 use crate::session::link::{Login, OwnConnection};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::{CheckoutError, Need};
@@ -16,7 +16,7 @@ impl BindExchange<'_> {
     pub(super) async fn attach(
         &mut self,
         simple: fn(Option<NameHash>) -> Need,
-    ) -> Result<OwnConnection<'_>, ErrorAnswer> {
+    ) -> Result<OwnConnection<'_>, Unanswered> {
         self.leave_unfit_connection()?;
         if !self.continues_login()
             && let Some(mut own) = self.session.link.own()
@@ -77,7 +77,7 @@ impl BindExchange<'_> {
     }
 
     /// Gives the attached connection up if the bind must not be sent on it.
-    fn leave_unfit_connection(&mut self) -> Result<(), ErrorAnswer> {
+    fn leave_unfit_connection(&mut self) -> Result<(), Unanswered> {
         self.session.link.declare_server_state(&self.session.operations);
         if self.session.link.is_dedicated() {
             self.session.link.detach(&self.session.worker.pool, &self.session.operations);
@@ -96,7 +96,7 @@ impl BindExchange<'_> {
         if gone {
             self.session.link.drop_connection();
             if continues && *self.session.link.login() == Login::SaslUnderWay {
-                return Err(Refusal::ConnectionLost.into());
+                return Err(Unanswered::ConnectionLost);
             }
         } else if !is_fit {
             // The bind needs another connection. This one may be shared, or may still deliver late answers to abandoned

@@ -17,11 +17,12 @@ use bindproxy_core::store::{Outcome, ProvisionalFailure, Verdict};
 use bindproxy_core::time::ProcessTick;
 
 use super::BindExchange;
+use super::doubt::Account;
 use super::forward::Answer;
 use super::simple::SimpleBind;
 use crate::codec::code;
 use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Ticket, await_equal, await_slot};
-use crate::refusal::{ErrorAnswer, Refusal};
+use crate::refusal::Unanswered;
 use crate::upstream::health::address::Observation;
 use crate::upstream::reader::obstacle_in;
 use crate::upstream::select::affinity::NameHash;
@@ -40,7 +41,7 @@ pub(super) struct FlowDriver<'e, 'a> {
     /// The directory's answer, and when the bind was sent.
     answer: Option<(Answer, ProcessTick)>,
     /// The reason why the last read or bind reached no directory.
-    unanswered: Option<ErrorAnswer>,
+    unanswered: Option<Unanswered>,
     /// Set if the directory has refused the password without showing that it has the account.
     provisional: Option<ProvisionalFailure>,
 }
@@ -99,7 +100,13 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                 }
                 Step::PassAnswer(outcome) => {
                     self.settle(&simple, &outcome);
+                    // Clients repeat a bind that gets no answer, which is safe only if the cache stops the repetition.
+                    let is_cached =
+                        outcome.would_be_refused.is_none() && outcome.answer.is_some_and(|(_, class)| class.is_wrong());
                     return match self.answer.take() {
+                        Some((answer, _)) if answer.account == Account::InDoubt && is_cached => {
+                            self.exchange.leave_unanswered(Unanswered::MayLackEntry)
+                        }
                         Some((answer, _)) => self.exchange.pass_answer(answer).await,
                         None => self.answer_error(FlowError::NoDirectory),
                     };
@@ -152,6 +159,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         let Some((answer, _)) = &mut self.answer else { return };
         let (gate, name) = (&self.exchange.session.worker.shared.gate, self.attempt.flow.credential().name);
         if answer.refused_at.as_ref().is_some_and(|(_, address)| address.distance.has_slow_logins())
+            && answer.account != Account::InDoubt
             && gate.record_key_without_read(name).account().is_some()
         {
             let client = &mut self.exchange.session.client;
@@ -161,7 +169,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         }
     }
 
-    fn take_answer(&mut self, answer: Result<Answer, ErrorAnswer>) -> Outcome {
+    fn take_answer(&mut self, answer: Result<Answer, Unanswered>) -> Outcome {
         let Ok(answer) = answer.map_err(|error| self.unanswered = Some(error)) else { return Outcome::Fault };
         // The flow learns of a refusal only after another read, so tell the login queue now. Otherwise it could start a
         // burst of logins with the same password meanwhile, and each would count as a failure at the directory.
@@ -217,12 +225,10 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
     /// Reports a refusal that may be the server's fault and not the client's: the server did not show that it has the
     /// account, as an empty replica would not, or it refused a password that was right before.
     fn report_suspicious_refusal(&mut self) {
-        let Some((target, address)) = self.answer.as_ref().and_then(|(answer, _)| answer.refused_at.as_ref()) else {
-            return;
-        };
+        let Some((Answer { refused_at: Some((target, address)), account, .. }, _)) = &self.answer else { return };
         if let Some(failure) = self.provisional.take() {
             target.state.probation.note_failure(&failure);
-            if !failure.shows_entry() {
+            if !failure.shows_entry() && *account != Account::Shown {
                 target.observe(address, Observation::ProvisionalFailure(failure));
             }
         }
@@ -271,12 +277,11 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
     }
 
     fn answer_error(&mut self, error: FlowError) {
-        let answer = match error {
-            FlowError::OwnerUnreachable => Refusal::OwnerUnreachable.into(),
-            FlowError::TimedOut => Refusal::TimedOut.into(),
-            FlowError::FailuresUnknown => Refusal::FailuresUnknown.into(),
-            FlowError::NoDirectory => self.unanswered.take().unwrap_or_else(|| Refusal::NoServer.into()),
-        };
-        self.exchange.answer_unavailable(answer);
+        self.exchange.leave_unanswered(match error {
+            FlowError::OwnerUnreachable => Unanswered::OwnerUnreachable,
+            FlowError::TimedOut => Unanswered::TimedOut,
+            FlowError::FailuresUnknown => Unanswered::FailuresUnknown,
+            FlowError::NoDirectory => self.unanswered.unwrap_or(Unanswered::NoServer),
+        });
     }
 }

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use bindproxy_core::store::{Outcome, Verdict};
 
 use super::BindExchange;
+use super::doubt::Account;
 use crate::codec::{code, edit};
 use crate::metrics::{Operation, UpstreamResult};
-use crate::refusal::{ErrorAnswer, Refusal};
+use crate::refusal::Unanswered;
 use crate::upstream::connection::{ExchangeError, PolicyControl};
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::routing::bind_report::ForwardedBind;
@@ -23,6 +24,7 @@ pub(super) struct Answer {
     pub(super) upstream: Arc<str>,
     /// `None` for a success.
     pub(super) refused_at: Option<(Arc<Target>, Arc<Address>)>,
+    pub(super) account: Account,
     /// The number of this bind among those of the worker. A client shares only connections that logged in no earlier
     /// than it did.
     pub(super) serial: Serial,
@@ -37,15 +39,22 @@ impl Answer {
 
 impl BindExchange<'_> {
     /// Sends the bind to a directory, at most once, and returns the answer.
-    pub(super) async fn send(&mut self) -> Result<Answer, ErrorAnswer> {
+    pub(super) async fn send(&mut self) -> Result<Answer, Unanswered> {
         let bind = self.request;
         let worker = self.session.worker.clone();
         let serial = worker.groups.next_serial();
         // Boxed, because these rare steps would enlarge the state of every login.
-        let is_canary = worker.pool.routing.has_server_that_looks_empty()
-            && Box::pin(self.session.link.attach_for_canary_login(&worker.pool, &self.session.operations, bind)).await;
-        if !is_canary {
+        let canary = if worker.pool.routing.has_server_that_looks_empty() {
+            Box::pin(self.session.link.attach_for_canary_login(&worker.pool, &self.session.operations, bind)).await
+        } else {
+            None
+        };
+        if canary.is_none() {
             self.attach(Need::SimpleBind).await?;
+        }
+        if self.session.is_at_revoked_server() {
+            self.session.link.drop_and_forget_server();
+            return Err(Unanswered::ConnectionLost);
         }
         self.session.link.note_sent_bind();
         self.session.record_upstream();
@@ -81,37 +90,27 @@ impl BindExchange<'_> {
                     PolicyControl::AsSent => None,
                 };
                 let upstream = attached.target().name.clone();
-                // A server that lacks the account rejects its correct password too. So the client gets `unavailable`
-                // (52) and tries again, and no failure is remembered. The password policy control shows that the server
-                // has the account and has counted the failure, which must then be cached.
-                let shows_account = verdict.as_ref().is_some_and(Verdict::has_password_policy_control);
-                let is_doubtful = if is_canary {
-                    let has_logged_in = refused_at.is_none();
-                    !Box::pin(attached.finish_canary_login(&worker.pool.routing, bind, has_logged_in)).await
-                        && (has_logged_in || !shows_account)
-                } else {
-                    code == Some(code::INVALID_CREDENTIALS)
-                        && !shows_account
-                        && (adds || bind.asks_for_password_policy())
-                        && attached.address().health().may_be_partial_copy()
-                };
-                if is_doubtful {
-                    self.session.link.drop_connection();
-                    return Err(Refusal::CanaryLoginFailed.into());
+                let may_lack_account = code == Some(code::INVALID_CREDENTIALS)
+                    && (adds || bind.asks_for_password_policy())
+                    && attached.address().health().may_be_partial_copy();
+                let message = stripped.unwrap_or(message);
+                let answer = Answer { message, verdict, upstream, refused_at, account: Account::Assumed, serial };
+                if canary.is_some() || may_lack_account {
+                    return Box::pin(self.examine(answer, canary)).await;
                 }
-                Ok(Answer { message: stripped.unwrap_or(message), verdict, upstream, refused_at, serial })
+                Ok(answer)
             }
             Err(error) => {
-                let (result, refusal) = match error {
-                    ExchangeError::Timeout(_) => (UpstreamResult::Timeout, Refusal::TimedOut),
+                let (result, cause) = match error {
+                    ExchangeError::Timeout(_) => (UpstreamResult::Timeout, Unanswered::TimedOut),
                     ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_) => {
-                        (UpstreamResult::ConnectionLost, Refusal::ConnectionLost)
+                        (UpstreamResult::ConnectionLost, Unanswered::ConnectionLost)
                     }
                 };
                 metrics.request(Operation::Bind, result);
                 tracing::debug!(upstream = %attached.target().name, %error, "bind got no answer; it is not retried");
                 self.session.link.drop_and_forget_server();
-                Err(refusal.into())
+                Err(cause)
             }
         }
     }

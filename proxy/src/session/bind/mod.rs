@@ -6,6 +6,7 @@
 mod connection;
 mod controls;
 mod decide;
+mod doubt;
 mod forward;
 mod plan;
 mod read_account;
@@ -24,12 +25,13 @@ use self::decide::FlowDriver;
 use self::forward::Answer;
 pub use self::plan::BindPlan;
 pub(super) use self::report::BindReport;
-use super::Session;
 use super::link::Login;
+use super::{Next, Session};
 use crate::access_log::record::Ending;
 use crate::codec::bind::Bind;
 use crate::codec::op;
-use crate::refusal::{ErrorAnswer, Refusal};
+use crate::config::WhenDown;
+use crate::refusal::{Refusal, Unanswered};
 use crate::upstream::select::affinity::NameHash;
 
 /// One bind, from its plan to the client's answer. The session does nothing else meanwhile.
@@ -42,14 +44,25 @@ pub(super) struct BindExchange<'a> {
     /// Set for the second try of a good password. One address may stand for several machines, as a Service of Kubernetes
     /// does, and pooled connections may still lead to the empty one that has refused the first try.
     needs_new_connection: bool,
+    /// The server at which the last read has found the account.
+    account_found_at: Option<Arc<str>>,
+    /// Set if the bind gets no response, so that the client must be disconnected.
+    unanswered: Option<Unanswered>,
 }
 
 impl<'a> BindExchange<'a> {
     pub(super) fn new(session: &'a mut Session, request: &'a Bind) -> Self {
-        Self { session, request, pinned_account: None, needs_new_connection: false }
+        Self {
+            session,
+            request,
+            pinned_account: None,
+            needs_new_connection: false,
+            account_found_at: None,
+            unanswered: None,
+        }
     }
 
-    pub(super) async fn run(&mut self, plan: BindPlan) {
+    pub(super) async fn run(&mut self, plan: BindPlan) -> Next {
         match plan {
             BindPlan::Answer { verdict, name: _, password } => {
                 self.answer_locally(&verdict, RefusalReason::StillWrong, Failed::Here(password)).await;
@@ -58,11 +71,12 @@ impl<'a> BindExchange<'a> {
             BindPlan::Decide(attempt, step) => FlowDriver::new(self, attempt).run(*step).await,
             BindPlan::Forward => match Box::pin(self.ask_directory()).await {
                 Ok(answer) => Box::pin(self.pass_answer(answer)).await,
-                Err(error) => self.answer_unavailable(error),
+                Err(error) => self.leave_unanswered(error),
             },
             BindPlan::ForwardOpaque(layer) => self.pass_opaque(layer).await,
             BindPlan::Refuse(refusal) => self.refuse(refusal),
         }
+        self.unanswered.map_or(Next::Continue, |cause| Next::Disconnect(cause.into()))
     }
 
     fn report(&self) -> BindReport<'_> {
@@ -70,7 +84,7 @@ impl<'a> BindExchange<'a> {
     }
 
     /// Sends the bind, and gives the session the login that follows from the answer.
-    async fn ask_directory(&mut self) -> Result<Answer, ErrorAnswer> {
+    async fn ask_directory(&mut self) -> Result<Answer, Unanswered> {
         self.session.note_bind_for_searches();
         let answer = self.send().await?;
         self.session.link.conclude_simple_bind(self.request, answer.verdict.as_ref());
@@ -90,6 +104,9 @@ impl<'a> BindExchange<'a> {
 
     /// Answers with a known verdict, after the configured delay. `failed` is for the report about devices.
     async fn answer_locally(&mut self, verdict: &Arc<Verdict>, reason: RefusalReason, failed: Failed) {
+        if verdict.is_unconfirmed() {
+            return self.leave_unanswered(Unanswered::MayLackEntry);
+        }
         self.write_refusal(verdict).await;
         self.session.discard_record();
         let (worker, name) = (&self.session.worker, self.request.name());
@@ -125,20 +142,26 @@ impl<'a> BindExchange<'a> {
         );
     }
 
-    fn answer_unavailable(&mut self, error: impl Into<ErrorAnswer>) {
-        let error = error.into();
-        self.answer_with_error(error.clone());
-        self.report().unavailable(self.request.name(), &error);
+    fn leave_unanswered(&mut self, cause: Unanswered) {
+        self.session.become_anonymous();
+        self.report().unavailable(self.request.name(), cause);
+        match self.session.listener.when_down {
+            WhenDown::Refuse => {
+                self.session.record_ending(Ending::CutOff);
+                self.unanswered = Some(cause);
+            }
+            WhenDown::Answer => {
+                self.session.record_ending(Ending::Refused(cause.bind_code()));
+                let answer = cause.to_bind(self.request.message_id(), self.session.client_for_refusal());
+                self.session.client.queue().extend_from_slice(&answer);
+            }
+        }
     }
 
     fn refuse(&mut self, refusal: Refusal) {
-        self.answer_with_error(refusal);
-        self.report().forbidden(self.request.name(), refusal);
-    }
-
-    fn answer_with_error(&mut self, error: impl Into<ErrorAnswer>) {
         self.session.become_anonymous();
-        let answer = self.session.error_for(self.request.message_id(), op::BIND_REQUEST, error);
+        let answer = self.session.error_for(self.request.message_id(), op::BIND_REQUEST, refusal);
         self.session.client.queue().extend_from_slice(&answer);
+        self.report().forbidden(self.request.name(), refusal);
     }
 }

@@ -9,7 +9,7 @@ use bindproxy_core::decision::{Found, Read};
 use bindproxy_core::store::record::ServerTags;
 
 use super::BindExchange;
-use crate::refusal::ErrorAnswer;
+use crate::refusal::Unanswered;
 use crate::session::link::OwnConnection;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
@@ -45,7 +45,7 @@ impl BindExchange<'_> {
         &mut self,
         is_needed: bool,
         refused_at: Option<&Arc<Address>>,
-    ) -> Result<Read, ErrorAnswer> {
+    ) -> Result<Read, Unanswered> {
         let worker = self.session.worker.clone();
         let (reader, timeout, configured) = worker.with_settings(|settings| {
             let configured = settings.config.lockout_policy.as_ref().map(Lockout::from);
@@ -80,6 +80,7 @@ impl BindExchange<'_> {
                     continue;
                 }
             };
+            self.account_found_at = matches!(found, Found::Account(_)).then(|| server.clone());
             let directory = reader.directory(&server);
             let (kind, lockout) = (directory.as_ref().map(|it| it.kind), directory.and_then(|it| it.lockout));
             return Ok(Read { found, server: tags, kind, lockout: lockout.or(configured) });
@@ -112,7 +113,7 @@ impl BindExchange<'_> {
         limit: Duration,
         refused_at: Option<&Arc<Address>>,
         failed_probe: Option<FailedProbe>,
-    ) -> Result<(Arc<str>, ProbedRead), ErrorAnswer> {
+    ) -> Result<(Arc<str>, ProbedRead), Unanswered> {
         let bind = self.request;
         let (worker, is_dedicated) = (self.session.worker.clone(), self.session.link.is_dedicated());
         let is_other = |own: &ExclusiveConnection| refused_at.is_some_and(|it| !Arc::ptr_eq(it, own.address()));

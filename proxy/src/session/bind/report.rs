@@ -14,7 +14,7 @@ use crate::codec::code;
 use crate::gate::NewStop;
 use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
-use crate::refusal::{Denial, ErrorAnswer, Refusal};
+use crate::refusal::{Denial, Refusal, Unanswered};
 use crate::session::Session;
 use crate::upstream::reader::{is_about_account, obstacle_in};
 
@@ -61,11 +61,11 @@ impl<'a> BindReport<'a> {
 
     /// Counts a bind that a rule of the proxy forbids.
     pub(in crate::session) fn forbidden(self, name: &[u8], refusal: Refusal) {
-        self.rejected(name, BindDecision::LocalRefusal, BindResult::Other, ErrorAnswer::from(refusal).cause());
+        self.rejected(name, BindDecision::LocalRefusal, BindResult::Other, refusal.cause());
     }
 
-    pub(super) fn unavailable(self, name: &[u8], error: &ErrorAnswer) {
-        self.rejected(name, BindDecision::Unavailable, BindResult::Error, error.cause());
+    pub(super) fn unavailable(self, name: &[u8], cause: Unanswered) {
+        self.rejected(name, BindDecision::Unavailable, BindResult::Error, cause.cause());
     }
 
     /// Counts a bind that shares the result of an identical one, if that result is not `invalidCredentials`.

@@ -20,7 +20,7 @@ impl BindExchange<'_> {
         let bind = self.request;
         let answer = match self.send().await {
             Ok(answer) => answer,
-            Err(error) => return self.answer_unavailable(error),
+            Err(error) => return self.leave_unanswered(error),
         };
         let result = answer.verdict.as_ref().map(Verdict::code);
         let is_within_tls = answer.refused_at.as_ref().is_some_and(|(target, _)| target.tls.is_some());
@@ -32,7 +32,7 @@ impl BindExchange<'_> {
         self.session.record_ending(if continues { Ending::LoginContinues(result) } else { Ending::Directory(result) });
         if let Err(held) = self.session.link.keep_or_detach(&self.session.worker, &self.session.operations, None).await
         {
-            return self.answer_unavailable(CheckoutError::from(held));
+            return self.leave_unanswered(CheckoutError::from(held).into());
         }
         let outcome = if result == Some(code::SUCCESS) { BindResult::Success } else { BindResult::Other };
         self.report().sasl_step(outcome);

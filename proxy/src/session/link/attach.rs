@@ -18,10 +18,8 @@ pub enum AttachError {
     Checkout(CheckoutError),
     /// See [`Login::Unattached`].
     Unattached(HeldByClients),
-    /// The connection on which the client has logged in is gone.
+    /// The connection on which the client has logged in is gone, and its group has none left that it may use.
     LoginLost,
-    /// The session's group has no connection left that it may use.
-    SharedConnectionsLost,
     OldCookie,
     NoPagingPlace,
     NeedsOwnConnection,
@@ -86,6 +84,9 @@ impl UpstreamLink {
             self.attached = Some(dedicated.attach(worker, Need::Anonymous).await?);
             return Ok(());
         }
+        if self.attach_to_standby(worker, peek).await {
+            return Ok(());
+        }
         let mut attached = self.checkout_anonymous(worker, request, peek, class).await?;
         if let Attachment::Own(own, _) = &mut attached
             && !worker.pool.is_ready_for(own, peek.message_id).await
@@ -134,7 +135,7 @@ impl UpstreamLink {
             self.paging = Paging::default();
         }
         match class {
-            _ if !channel.has_connection() => Err(AttachError::SharedConnectionsLost),
+            _ if !channel.has_connection() => Err(AttachError::LoginLost),
             Class::Shared => Ok(()),
             Class::Paged if !self.paging.allows(request, peek) => Err(AttachError::OldCookie),
             Class::Paged => {

@@ -9,11 +9,12 @@ use bindproxy_core::store::Verdict;
 
 use super::UpstreamLink;
 use super::login::{Layer, Login};
+use super::standby::Placement;
 use crate::codec::bind::Bind;
 use crate::metrics::OwnReason;
 use crate::session::state::Operations;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::pool::{CheckoutError, Need, Pool};
+use crate::upstream::pool::{Canary, CheckoutError, Need, Pool};
 use crate::upstream::server::addresses::Address;
 use crate::upstream::server::session_slots::HeldByClients;
 use crate::upstream::shared::membership::Membership;
@@ -22,6 +23,7 @@ use crate::worker::Worker;
 impl UpstreamLink {
     /// Attaches a connection for the bind of a session that has none.
     pub async fn attach_for_bind(&mut self, worker: &Worker, need: Need) -> Result<(), CheckoutError> {
+        self.placement = Placement::Usual;
         self.attached = Some(match &mut self.dedicated {
             Some(dedicated) => dedicated.attach(worker, need).await?,
             None => Attachment::Own(worker.pool.checkout(need, self.last_server.as_deref()).await?, None),
@@ -44,19 +46,24 @@ impl UpstreamLink {
         }
     }
 
-    /// Attaches a connection to a primary that looks empty, if this bind was chosen to test it. Returns whether it was.
+    /// Attaches a connection to a primary that looks empty, if this bind was chosen to test it. Returns why it was.
     ///
     /// A primary whose access rules hide its entries from the health check looks like an empty replica. It is skipped,
     /// so no login could ever show that it has the data. The test is risked only with a client that needs to write, and
     /// so cannot work at the standby anyway.
-    pub async fn attach_for_canary_login(&mut self, pool: &Pool, operations: &Operations, bind: &Bind) -> bool {
+    pub async fn attach_for_canary_login(
+        &mut self,
+        pool: &Pool,
+        operations: &Operations,
+        bind: &Bind,
+    ) -> Option<Canary> {
         if !self.may_be_canary() {
-            return false;
+            return None;
         }
-        let Some(own) = pool.checkout_for_canary_login(bind).await else { return false };
+        let (own, canary) = pool.checkout_for_canary_login(bind).await?;
         self.log_out_and_detach(pool, operations);
         self.attached = Some(Attachment::Own(own, None));
-        true
+        Some(canary)
     }
 
     /// A client with one connection for its whole life cannot change servers at a bind.

@@ -12,6 +12,7 @@ mod login;
 mod paging;
 mod release;
 mod requests;
+mod standby;
 
 use std::sync::Arc;
 
@@ -20,6 +21,7 @@ use self::dedicated::Dedicated;
 pub use self::handles::OwnConnection;
 pub use self::login::{Layer, Login};
 use self::paging::Paging;
+use self::standby::Placement;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::server::TargetState;
 
@@ -33,6 +35,7 @@ pub struct UpstreamLink {
     /// The server of the connection that the session gave up last.
     last_server: Option<Arc<TargetState>>,
     paging: Paging,
+    placement: Placement,
     /// True once the client has paged, read slowly or needed a connection of its own. It would hold others up on a
     /// shared connection, so when connections run short, other sessions are asked to share first.
     shares_last: bool,
@@ -51,6 +54,7 @@ impl UpstreamLink {
             dedicated: (!reuses_connections).then(Box::default),
             last_server: None,
             paging: Paging::default(),
+            placement: Placement::Usual,
             shares_last: false,
             has_written: false,
         }

@@ -65,7 +65,7 @@ impl UpstreamLink {
         self.dedicated = None;
     }
 
-    /// Closes a connection that has failed before or during a bind. The login stays until that bind replaces it.
+    /// Closes a connection that has failed. The login stays until a bind replaces it or the session ends.
     pub fn drop_connection(&mut self) {
         self.attached = None;
     }
@@ -76,7 +76,7 @@ impl UpstreamLink {
         self.last_server = None;
     }
 
-    /// Drops a connection that is lost. Returns whether the session can go on with the login that it has.
+    /// Drops an idle connection that is lost. Returns whether the session can go on with the login that it has.
     ///
     /// A session that was bound must end, unless its group has another connection: the proxy keeps no password, so it
     /// cannot restore the login, and the next operation would run as anonymous. An anonymous session goes on, except
@@ -85,9 +85,7 @@ impl UpstreamLink {
     pub fn drop_lost_connection(&mut self) -> bool {
         let was_paging = std::mem::take(&mut self.paging).is_open();
         self.last_server = None;
-        if !self.is_mid_message()
-            && let Some(Attachment::Shared(channel)) = &mut self.attached
-            && !channel.is_cut_off()
+        if let Some(Attachment::Shared(channel)) = &mut self.attached
             && channel.has_connection()
         {
             channel.start_over();

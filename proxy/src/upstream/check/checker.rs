@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::time::ProcessTick;
 use bindproxy_help_desk::words::rfc3339;
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
@@ -39,7 +40,7 @@ const URGENT_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_STARTUP: Duration = Duration::from_secs(30);
 /// The most addresses of one server that are checked, apart from those with connections. The name of a domain may have
 /// dozens.
-const MAX_ADDRESSES: usize = 4;
+pub(super) const MAX_ADDRESSES: usize = 4;
 const CERTIFICATE_WARNING_SECONDS: i64 = 7 * 86_400;
 
 /// One round of checks.
@@ -98,8 +99,10 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
                 round.check_unlisted();
             }
             for target in targets.iter() {
+                // A probe has reopened the port, and the status should soon agree with it.
+                let is_back = targets.are_all_down() && target.state.addresses.has_working_one();
                 let health = target.state.health();
-                if health.is_awaited_by_writers(now) || (now < startup_ends && health.has_recent_failure()) {
+                if is_back || health.is_awaited_by_writers(now) || (now < startup_ends && health.has_recent_failure()) {
                     tokio::spawn(round.clone().check(target.clone()));
                 }
             }
@@ -207,12 +210,12 @@ impl Round {
         let view = inspection.view(connection, &mut kept).await;
         self.kept.lock().extend(kept);
         target.observe(&address, Observation::Checked { view, began });
-        self.compare(target);
+        compare(&self.targets, Some((target, &self.policy)), clock.now());
         Ok(())
     }
 
     fn expects_csn(&self) -> bool {
-        let mut addresses = self.targets.with_unlisted().flat_map(|target| target.state.addresses.listed());
+        let mut addresses = self.targets.iter().flat_map(|target| target.state.addresses.listed());
         addresses.any(|address| address.health().answered_view().is_some_and(View::shows_replication))
     }
 
@@ -239,28 +242,6 @@ impl Round {
         self.kept.lock().extract_if(.., is_it).last()
     }
 
-    /// Judges every address anew, because one result can change them all: when the primary shows its base entry again,
-    /// a replica that denies it becomes sick. `checked` may be a server from DNS that is not in use yet.
-    fn compare(&self, checked: &Arc<Target>) {
-        let regular = &self.targets.policy.health_check;
-        let servers = || self.targets.checked().filter(|target| !Arc::ptr_eq(target, checked)).chain([checked]);
-        let now = self.dialer.clock.now();
-        let with_view = |address: Arc<Address>| {
-            let views = address.health().views_for_comparison(address.last_heard(), now);
-            Some((address, views?))
-        };
-        let views: Vec<_> =
-            servers().flat_map(|target| target.state.addresses.listed()).filter_map(with_view).collect();
-        for target in servers() {
-            let policy = if Arc::ptr_eq(target, checked) { &self.policy } else { regular };
-            for address in target.state.addresses.all() {
-                let others = views.iter().filter(|(other, _)| !Arc::ptr_eq(other, &address));
-                let others: Vec<_> = others.map(|(_, views)| views).collect();
-                target.observe(&address, Observation::Others { views: &others, policy, now });
-            }
-        }
-    }
-
     fn warn_of_certificate(&self, target: &Target) {
         let (clock, Some(end)) = (self.dialer.clock, self.targets.certificate_expiry(target)) else { return };
         let left = end.saturating_sub_unsigned(clock.since_1970().as_secs());
@@ -276,6 +257,32 @@ impl Round {
 
     fn limit(&self) -> Duration {
         self.targets.policy.connect_timeout_seconds.duration()
+    }
+}
+
+/// Judges every address anew, because one result can change them all: when the primary shows its base entry again, a
+/// replica that denies it becomes sick. `checked` is the server that was just checked, with the policy of that check. It
+/// may be a server from DNS that is not in use yet.
+///
+/// No server is compared with one that DNS no longer lists. After a move from OpenLDAP to 389 DS, the new servers would
+/// otherwise count as incomplete for as long as the old ones have clients.
+pub fn compare(targets: &Targets, checked: Option<(&Arc<Target>, &HealthCheck)>, now: ProcessTick) {
+    let is_checked = |target: &Arc<Target>| checked.is_some_and(|(it, _)| Arc::ptr_eq(target, it));
+    let others = targets.checked().filter(|target| !is_checked(target));
+    let servers: Vec<_> = others.map(|target| (target, &targets.policy.health_check)).chain(checked).collect();
+    let is_listed = |target: &Arc<Target>| !targets.unlisted().any(|it| Arc::ptr_eq(&it.state, &target.state));
+    let with_view = |address: Arc<Address>| {
+        let views = address.health().views_for_comparison(address.last_heard(), now);
+        Some((address, views?))
+    };
+    let witnesses = servers.iter().filter(|(target, _)| is_listed(target));
+    let views: Vec<_> = witnesses.flat_map(|(it, _)| it.state.addresses.listed()).filter_map(with_view).collect();
+    for (target, policy) in servers {
+        for address in target.state.addresses.all() {
+            let others = views.iter().filter(|(other, _)| !Arc::ptr_eq(other, &address));
+            let others: Vec<_> = others.map(|(_, views)| views).collect();
+            target.observe(&address, Observation::Others { views: &others, policy, now });
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 mod bases;
 pub(crate) mod checker;
 pub(crate) mod diagnosis;
+pub(crate) mod probe;
 pub(crate) mod refresh;
 pub(crate) mod trial_bind;
 
@@ -75,6 +76,7 @@ impl CheckError {
             | Self::Exchange(ExchangeError::Timeout(_)) => Failure::Timeout,
             Self::Connect(ConnectError::Tls(TlsFault::Closed)) => Failure::Other,
             Self::Connect(ConnectError::Tls(_)) => Failure::Tls,
+            Self::Unavailable(code::BUSY) => Failure::Busy,
             Self::Connect(_) | Self::Exchange(_) | Self::Unavailable(_) | Self::OwnIdentity(_) | Self::LeadsBack => {
                 Failure::Other
             }
@@ -218,7 +220,7 @@ pub struct ConnectOptions {
 /// - Its address has never answered a check. The host name may have started to lead to this proxy a moment ago, and
 ///   then every request sent there would come back.
 /// - The server has failed lately. The kernel accepts connections for a frozen server too, and once a bind is written,
-///   it cannot go on to the next server. Its client would get 52 although another server works.
+///   it cannot go on to the next server. Its client would fail although another server works.
 pub async fn connect_for_client(
     dialer: &Dialer,
     target: &Arc<Target>,

@@ -18,6 +18,7 @@ use crate::net::resolve::{RecheckingResolver, ResolveError};
 use crate::net::stream::Transport;
 use crate::net::{descriptors, linux_options};
 use crate::tls::{self, TlsFault};
+use crate::upstream::reachability::Reachability;
 use crate::upstream::server::addresses::Address;
 use crate::upstream::server::permits::Permit;
 use crate::upstream::server::route::Routes;
@@ -92,12 +93,13 @@ pub enum Handshake {
 pub struct Dialer {
     resolver: Arc<RecheckingResolver>,
     pub routes: Routes,
+    pub reachability: Reachability,
     pub clock: Clock,
 }
 
 impl Dialer {
     pub fn new(clock: Clock) -> Self {
-        Self { resolver: Arc::default(), routes: Routes::default(), clock }
+        Self { resolver: Arc::default(), routes: Routes::default(), reachability: Reachability::default(), clock }
     }
 
     /// Opens a connection to `target` within `limit`, trying all addresses of its host. A failure returns `permit`.

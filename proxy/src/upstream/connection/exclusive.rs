@@ -45,9 +45,12 @@ impl ExclusiveConnection {
         self.connection.route.as_deref()
     }
 
-    /// Returns true if the configuration no longer allows this connection, and another server works.
+    /// Returns true if the clients of this connection must leave, because the configuration no longer allows it.
     pub fn is_retired(&self) -> bool {
-        self.connection.route.as_ref().is_some_and(|route| matches!(route.standing(), Standing::Retired { .. }))
+        self.connection
+            .route
+            .as_ref()
+            .is_some_and(|route| matches!(route.standing(), Standing::Retired { .. } | Standing::Revoked))
     }
 
     /// Returns whether nothing of this session is left on the connection.

@@ -47,8 +47,10 @@ pub enum Observation<'a> {
     ProvisionalFailure(ProvisionalFailure),
     /// A request other than a bind has failed in a way that a sickness could explain, such as `noSuchObject`.
     RequestFailed,
-    /// A logged-in client can read one of [`AddressHealth::entries_to_prove`].
+    /// A logged-in client can read one of [`AddressHealth::entries_to_prove`], or a test search has found an entry.
     ShowedEntry,
+    /// Another search has found an entry, although the address is not healthy.
+    SearchFoundData { now: ProcessTick },
 }
 
 #[derive(Debug, Default)]
@@ -58,6 +60,8 @@ pub struct AddressHealth {
     pub(super) last_checks: Option<LastChecks>,
     /// When the last check began that showed no symptom, or after which a client logged in.
     last_worked: ProcessTick,
+    /// The time of the last [`Observation::SearchFoundData`].
+    last_found_data: ProcessTick,
     /// The sickness that the health checks show, as opposed to one that clients' logins show.
     pub(super) check_diagnosis: Option<Diagnosis>,
     /// A fault that two checks have met when reading a base entry. It affects connected clients, even if the diagnosis
@@ -104,6 +108,7 @@ impl AddressHealth {
             Observation::ProvisionalFailure(failure) => self.withdrawal.add(failure),
             Observation::RequestFailed => self.has_failed_request = self.check_diagnosis.is_some(),
             Observation::ShowedEntry => self.showed_entry(),
+            Observation::SearchFoundData { now } => self.last_found_data = now,
         }
     }
 
@@ -209,6 +214,11 @@ impl AddressHealth {
         self.outage.is_some_and(|outage| outage.last != Failure::Timeout)
     }
 
+    /// Returns true if the last connection has failed at once, and not because the server is busy.
+    pub fn rejects_connections(&self) -> bool {
+        self.outage.is_some_and(|outage| matches!(outage.last, Failure::Tls | Failure::Other))
+    }
+
     /// Returns true if it has its entries and is at worst slow, so that a client should wait for it instead of using an
     /// empty server.
     pub fn outranks_empty(&self, last_heard: ProcessTick, now: ProcessTick) -> bool {
@@ -218,6 +228,25 @@ impl AddressHealth {
     /// Returns true if the checks have shown a fault, and no client has logged in, for longer than a pause lasts.
     pub fn is_long_degraded(&self, now: ProcessTick) -> bool {
         self.check_diagnosis.is_some() && now.since(self.last_worked) >= MAX_SERVER_PAUSE
+    }
+
+    /// Returns true if neither a check nor a client has been able to read an entry for longer than a pause lasts.
+    pub fn has_lost_database(&self, now: ProcessTick) -> bool {
+        self.check_diagnosis.as_ref().is_some_and(|it| it.base.is_some() && !it.sickness.lacks_entries())
+            && self.is_long_degraded(now)
+            && now.since(self.last_found_data) >= MAX_SERVER_PAUSE
+    }
+
+    /// Returns true if it responds, shows its base entry to anonymous clients, and lacks only its `contextCSN`.
+    pub fn may_be_complete(&self) -> bool {
+        self.sickness_by_checks() == Some(Sickness::Incomplete)
+            && self.may_have_users()
+            && self.answered_view().is_some_and(View::shows_base_to_anonymous)
+    }
+
+    /// Returns true if the health checks read this entry as a base.
+    pub fn is_base(&self, name: &[u8]) -> bool {
+        self.answered_view().is_some_and(|view| view.is_base(name))
     }
 
     /// Returns true if the trial binds of two checks have ended in an error, and no other server has done better. The
@@ -402,13 +431,16 @@ impl AddressHealth {
         if !self.lacks_entries() {
             return self.withdrawal.take_due();
         }
-        if self.withdrawal.has_doubts() {
-            self.withdrawal.withdraw_all();
-        }
         // While no server is healthy, the empty one may still get the binds. If we withdrew Alice's failure now, it
         // would refuse her again, and each repeated failure is remembered for longer. So wait until another server can
         // take her.
-        if is_any_healthy { self.withdrawal.take_due() } else { None }
+        if !is_any_healthy {
+            return None;
+        }
+        if self.withdrawal.has_doubts() {
+            self.withdrawal.withdraw_all();
+        }
+        self.withdrawal.take_due()
     }
 
     /// Returns true if the caller should now read the rootDSE on a client's idle connection, and report

@@ -9,7 +9,7 @@ use crate::config::HealthCheck;
 /// A server that is silent for less than this may only have paused, as a virtual machine does for a snapshot, and
 /// clients wait for it as they would without the proxy. After that they no longer do. Otherwise, in a long outage,
 /// every login would hold a thread of its application until the timeout.
-pub(super) const MAX_SERVER_PAUSE: Duration = Duration::from_secs(25);
+pub const MAX_SERVER_PAUSE: Duration = Duration::from_secs(25);
 
 /// The way in which a connection or a check has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub enum Failure {
     Timeout,
     /// The handshake failed, for example because of the certificate.
     Tls,
+    /// The server has answered with `busy` (51).
+    Busy,
     /// Anything else, such as a refused or reset connection.
     Other,
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::sickness::Sickness;
 use crate::codec::code;
+use crate::codec::dn::Dn;
 
 /// A server's answer to the read of a base entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -188,6 +189,15 @@ impl View {
     /// Returns true if the server says so itself, or shows neither a base entry nor the service account.
     pub(super) fn is_certainly_empty(&self) -> bool {
         self.is_unsynchronized || (self.reader == ReaderView::Missing && self.shown_bases().next().is_none())
+    }
+
+    pub(super) fn shows_base_to_anonymous(&self) -> bool {
+        self.anonymous.iter().any(|(_, answer)| answer.proves_entry() && *answer != BaseAnswer::Forbidden)
+    }
+
+    pub(super) fn is_base(&self, name: &[u8]) -> bool {
+        let Some(name) = Dn::parse(name) else { return false };
+        self.bases().filter_map(|(base, _)| Dn::parse(base)).any(|base| base.is_within(&name))
     }
 
     pub fn missing_bases(&self) -> impl Iterator<Item = &String> {

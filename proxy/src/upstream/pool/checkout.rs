@@ -118,7 +118,7 @@ impl Pool {
     /// Returns whether the connection can be trusted with a request: it has answered lately, or answers a probe now.
     ///
     /// A firewall may have dropped an idle connection without telling either side. A bind that is lost on it cannot be
-    /// sent again, so its client would wait for the timeout and get 52. If the probe gets no answer, all connections
+    /// sent again, so its client would wait for the timeout and fail. If the probe gets no answer, all connections
     /// that have been idle as long are closed, and `silent` is set to the idle time.
     pub(super) async fn passes_probe(
         &self,
@@ -148,7 +148,22 @@ impl Pool {
         false
     }
 
+    /// Opens a connection. The attempt ends when the port closes, so that its client can try its next address.
     pub(super) async fn open(
+        &self,
+        target: &Arc<Target>,
+        permit: Permit,
+        options: ConnectOptions,
+        timeouts: ConnectTimeouts,
+    ) -> Result<UpstreamConnection, Failure> {
+        tokio::select! {
+            biased;
+            opened = self.connect(target, permit, options, timeouts) => opened,
+            () = self.dialer.reachability.until_next_outage() => Err(Failure::Unreachable),
+        }
+    }
+
+    async fn connect(
         &self,
         target: &Arc<Target>,
         permit: Permit,

@@ -2,7 +2,7 @@
 //!
 //! A request moves on to the next server after a short head start, but the earlier attempts stay open. Suppose that the
 //! only good server pauses for 8 s, as a virtual machine does for a snapshot. A direct client just waits and gets in.
-//! If the proxy gave the attempt up at the end of the head start, its client would get 52.
+//! If the proxy gave the attempt up at the end of the head start, its client would fail.
 //!
 //! A standby waits longer for a silent server with a better priority. It is often read-only, and a writer that
 //! lands there because the primary has stalled for two seconds has its writes refused.

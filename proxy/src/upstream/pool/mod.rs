@@ -4,6 +4,7 @@
 //! and `idle` takes it back. Every connection needs a *permit*, and one that a client keeps also needs a *slot*, of
 //! which there are fewer. The difference is reserved for binds.
 
+mod canary;
 mod checkout;
 mod failover;
 mod idle;
@@ -21,6 +22,7 @@ use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 use tokio::sync::{Notify, Semaphore};
 
+pub use self::canary::Canary;
 use self::checkout::ConnectTimeouts;
 use super::check::ConnectOptions;
 use super::connection::UpstreamConnection;
@@ -99,13 +101,13 @@ const MAX_HEAD_STARTS: u32 = 4;
 /// Why no connection was checked out. No client request was sent to a directory.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum CheckoutError {
-    /// Every connection is in use, and none became free in time: result 51.
+    /// Every connection is in use, and none became free in time.
     #[error("all connections to the directory are in use")]
     Busy,
-    /// The client may not keep a connection, and no other client gave one back in time: result 51.
+    /// The client may not keep a connection, and no other client gave one back in time.
     #[error("{0}; raise upstreamPolicy.maxConnections")]
     Held(#[from] HeldByClients),
-    /// No upstream can be reached: result 52.
+    /// No upstream can be reached.
     #[error("no directory server can be reached")]
     Unavailable,
 }
@@ -204,18 +206,6 @@ impl Pool {
     ) -> Option<Box<ExclusiveConnection>> {
         let checkout = self.checkout_at(target, Need::Read(None), None, limit, self.timeouts(limit));
         tokio::time::timeout(limit, checkout).await.ok()?.ok().map(ExclusiveConnection::new)
-    }
-
-    /// Checks out a connection to the server that has chosen the name of this bind as a canary, or to its last resort.
-    pub async fn checkout_for_canary_login(&self, bind: &Bind) -> Option<Box<ExclusiveConnection>> {
-        let timeouts =
-            ConnectTimeouts::of(self.routing.targets().policy.connect_timeout_seconds.duration(), self.now());
-        let chosen = self.routing.begin_canary_login(bind);
-        let is_chosen = chosen.is_some();
-        let target = chosen.or_else(|| self.routing.last_resort(bind))?;
-        let checked_out = self.checkout_with_slot(&target, Need::SimpleBind(None), SLOT_RETURN_WAIT, timeouts).await;
-        // A last resort with several addresses may have one that is certainly empty.
-        checked_out.ok().filter(|it| is_chosen || it.address.health().may_have_users()).map(ExclusiveConnection::new)
     }
 
     /// Returns the times for a connection attempt. It times out only after the whole wait, even if its caller is in a

@@ -87,6 +87,9 @@ pub(super) struct Attempts {
     forgotten_after: Option<Duration>,
     /// For each group, how often a refusal that may have counted has ended.
     retries: [u32; 2],
+    /// The addresses whose rejection a change of the servers has ended. Each gets that chance once, or DNS records that
+    /// rotate would lock the account at a replica that stays behind.
+    promoted: HashSet<String>,
     /// Set if the servers have changed since another member may have tried this password.
     moved_to: Option<ServerSet>,
     /// Set if a reload has changed the servers while the old ones accepted this password.
@@ -135,6 +138,33 @@ impl Attempts {
             }
         }
         rejections
+    }
+
+    /// Returns true if servers have accepted the password, but none of them is among `places`.
+    pub(super) fn is_accepted_only_outside(&self, places: &HashSet<String>) -> bool {
+        let mut accepting = self.last.iter().filter(|(_, (answer, _))| matches!(answer, Answer::Accepted)).peekable();
+        accepting.peek().is_some() && accepting.all(|(server, _)| !places.contains(address_of(server)))
+    }
+
+    /// Gives a standby another attempt if it takes over from the servers that accept the password. It may have been
+    /// behind when the password was rotated, and accounts could otherwise never be read again. `places` are those of all
+    /// servers, and `preferred` those of the preferred one.
+    pub(super) fn follow_servers(&mut self, places: &HashSet<String>, preferred: &HashSet<String>) {
+        let is_removed = self.is_accepted_only_outside(places);
+        let is_demoted = self.is_accepted_only_outside(preferred);
+        let mut used = [false; 2];
+        for (server, (answer, _)) in &mut self.last {
+            let Answer::MayHaveCounted(refusal, groups) = *answer else { continue };
+            let is_promoted =
+                is_demoted && preferred.contains(address_of(server)) && !groups[Group::Preferred as usize];
+            if (is_removed || is_promoted) && self.promoted.insert(address_of(server).to_owned()) {
+                *answer = Answer::Ended(refusal);
+                used = [0, 1].map(|group| used[group] || groups[group]);
+            }
+        }
+        for (retries, was_used) in self.retries.iter_mut().zip(used) {
+            *retries += u32::from(was_used);
+        }
     }
 
     pub(super) fn permission(&mut self, server: &str, group: Group, now: ProcessTick) -> LoginPermission {
@@ -452,6 +482,22 @@ mod tests {
             assert_eq!(attempts.permission(server, Others, ProcessTick(1)), LoginPermission::Refused(wrong()));
         }
         assert_eq!(attempts.permission("c 192.0.2.3:389", Others, ProcessTick(1)), LoginPermission::WithLease);
+    }
+
+    #[test]
+    fn a_standby_that_was_behind_gets_one_attempt_when_it_takes_over() {
+        let places = |addresses: &[&str]| addresses.iter().map(|it| (*it).to_owned()).collect::<HashSet<_>>();
+        let both = places(&["1", "2"]);
+        for (all, preferred, is_allowed) in [(&both, "1", false), (&both, "2", true), (&places(&["2"]), "2", true)] {
+            let mut attempts = Attempts::default();
+            attempts.accepted(&"primary 1".into(), ProcessTick(0));
+            for is_allowed in [is_allowed, false] {
+                attempts.refused(&"standby 2".into(), wrong(), Some(Others), ProcessTick(1));
+                attempts.follow_servers(all, &places(&[preferred]));
+                let permission = attempts.permission("standby 2", Preferred, ProcessTick(2));
+                assert_eq!(permission == LoginPermission::WithLease, is_allowed, "{all:?} {preferred}");
+            }
+        }
     }
 
     fn accepted_at_old(moved_to: Option<ServerSet>) -> Attempts {

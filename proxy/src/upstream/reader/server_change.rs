@@ -2,6 +2,7 @@
 //!
 //! A rejection holds while a server that has given it stays configured. Otherwise, each edit of the server list would
 //! add failures until the account is locked. Once all those servers are gone, the password may be meant for the new ones.
+//! The exception is a standby that takes over from the server that has accepted the password.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use super::refusal::Refusal;
 use super::server_set::{ServerSet, location};
 use crate::config::Loaded;
 use crate::metrics::Metrics;
-use crate::upstream::server::Target;
+use crate::upstream::server::{Target, TargetAddress};
 
 /// A new configuration, compared with the active one.
 pub struct ServerChange<'a> {
@@ -34,8 +35,7 @@ impl<'a> ServerChange<'a> {
         previous: Option<&'a Reader>,
     ) -> Self {
         let upstreams = &loaded.config.upstreams;
-        let sockets = targets.flat_map(|target| target.state.addresses.all()).filter_map(|address| address.socket);
-        let places = sockets.map(|socket| socket.to_string()).chain(upstreams.iter().map(location)).collect();
+        let places = places_of(targets).into_iter().chain(upstreams.iter().map(location)).collect();
         Self { loaded, servers: ServerSet::of(upstreams), places, previous }
     }
 
@@ -73,7 +73,30 @@ impl<'a> ServerChange<'a> {
 
     /// Returns the rejections of `account` that still hold after the change.
     fn rejections(&self, account: &ReaderAccount) -> Vec<(Arc<str>, Refusal)> {
-        if self.has_credentials_of(account) { account.attempts.lock().rejections_at(&self.places) } else { Vec::new() }
+        let attempts = account.attempts.lock();
+        let holds = self.has_credentials_of(account) && !attempts.is_accepted_only_outside(&self.places);
+        if holds { attempts.rejections_at(&self.places) } else { Vec::new() }
+    }
+}
+
+/// Returns the addresses and socket paths of the servers.
+fn places_of<'t>(targets: impl IntoIterator<Item = &'t Arc<Target>>) -> HashSet<String> {
+    let mut places = HashSet::new();
+    for target in targets {
+        places.extend(target.state.addresses.all().iter().filter_map(|it| Some(it.socket?.to_string())));
+        if let TargetAddress::Socket(path) = &target.endpoint {
+            places.insert(path.display().to_string());
+        }
+    }
+    places
+}
+
+impl Reader {
+    /// Notes the servers after a reload or a change in DNS.
+    pub fn follow_servers<'t>(&self, all: impl Iterator<Item = &'t Arc<Target>>, preferred: Option<&'t Arc<Target>>) {
+        if let Some(login) = &self.login {
+            login.attempts.lock().follow_servers(&places_of(all), &places_of(preferred));
+        }
     }
 }
 

@@ -24,6 +24,8 @@ pub(super) enum Survey {
         /// `None` while only brief surveys have failed, for reasons that may pass.
         access: Option<Access>,
         is_unknown_kind: bool,
+        /// True if the server neither accepted nor rejected the login.
+        takes_no_binds: bool,
         /// The time limit that the survey had, if it ran out of time.
         timed_out_within: Option<Duration>,
     },
@@ -82,6 +84,11 @@ impl Reader {
         })
     }
 
+    /// Returns true if the last survey of an upstream has failed because no client could log in there either.
+    pub fn has_met_outage(&self, upstream: &str) -> bool {
+        matches!(self.surveys.lock().get(upstream), Some(Survey::Failed { takes_no_binds: true, .. }))
+    }
+
     /// Returns the access to the accounts of `directory`, for its administrators.
     pub fn access_to(&self, directory: &Directory) -> Access {
         access::of(directory, &self.grantee.named(self.name()), self.soft_lockout.as_ref())
@@ -118,7 +125,7 @@ impl Reader {
         let last = self.surveys.lock().get(&connection.target.name).cloned();
         match last {
             Some(Survey::Known(directory)) => Ok(directory),
-            Some(Survey::Failed { at, access: _, is_unknown_kind, timed_out_within })
+            Some(Survey::Failed { at, access: _, is_unknown_kind, takes_no_binds: _, timed_out_within })
                 if self.clock.now().since(at) < SURVEY_RETRY_DELAY
                     && timed_out_within.is_none_or(|had| budget.limit <= had) =>
             {
@@ -150,6 +157,7 @@ impl Reader {
                     Some(error.access())
                 },
                 is_unknown_kind: matches!(error, ReadError::UnknownDirectory | ReadError::Lightweight),
+                takes_no_binds: matches!(error, ReadError::TakesNoBinds(_)),
                 timed_out_within: matches!(error, ReadError::Exchange(ExchangeError::Timeout(_)))
                     .then_some(budget.limit),
             },

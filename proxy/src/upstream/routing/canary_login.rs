@@ -46,6 +46,10 @@ impl Routing {
     /// Returns a server that only looks empty, if this bind would fail at all others anyway. Otherwise, a primary that
     /// never recovers would keep all clients from a working standby.
     pub fn last_resort(&self, bind: &Bind) -> Option<Arc<Target>> {
+        if bind.is_simple() && bind.method() == Method::NoPassword {
+            // Many clients send an anonymous bind before their search.
+            return self.standby_for_searches();
+        }
         let (targets, now) = (self.targets(), self.now());
         let preferred = targets.complete_addresses(now);
         let fails_anyway = !preferred.is_empty() && preferred.iter().all(|it| it.has_long_failed_logins(now));
@@ -60,9 +64,24 @@ impl Routing {
         found.cloned()
     }
 
+    /// Returns a server that lacks only its `contextCSN`, if an anonymous search would fail at all others.
+    pub fn standby_for_searches(&self) -> Option<Arc<Target>> {
+        self.targets.borrow().standby_for_searches(self.now()).cloned()
+    }
+
+    /// Returns true if the server shows anonymous clients the entry of a bind that it has just rejected.
+    pub async fn shows_account(&self, own: &mut ExclusiveConnection, bind: &Bind) -> bool {
+        let limit = self.targets().policy.connect_timeout_seconds.duration();
+        let Some(name) = str::from_utf8(bind.name()).ok().filter(|name| !name.trim().is_empty()) else { return false };
+        own.connection.shows_entry(name, limit).await.unwrap_or(false)
+    }
+
     /// Reads the denied entries with the rights of the writer, if it has logged in. The login alone proves nothing,
     /// because the `rootdn` can log in at an empty server. Returns false unless the writer is logged in on `own`.
     pub async fn finish_canary_login(&self, own: &mut ExclusiveConnection, bind: &Bind, has_logged_in: bool) -> bool {
+        if bind.method() != Method::Password {
+            return true;
+        }
         let limit = self.targets().policy.connect_timeout_seconds.duration();
         let entries = if has_logged_in { own.address().health().entries_to_prove(bind.name()) } else { Vec::new() };
         for entry in entries {

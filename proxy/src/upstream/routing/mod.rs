@@ -19,9 +19,11 @@ use super::health::address::Observation;
 use super::health::advice::Advice;
 use super::health::outage::Failure;
 use super::health::view::is_server_fault;
+use super::removed_servers;
 use super::select::affinity::NameHash;
 use super::server::Target;
-use super::targets::Targets;
+use super::server::route::Route;
+use super::targets::{Removal, Targets};
 use crate::clock::Clock;
 
 /// The servers of the active configuration, as one worker sees them.
@@ -79,6 +81,14 @@ impl Routing {
     pub fn advice(&self, own: &ExclusiveConnection) -> Advice {
         let Some(route) = &own.connection.route else { return Advice::Stay };
         self.targets.borrow().advice(route, own.connection.opened, self.now())
+    }
+
+    /// Returns true if `bindproxy reload --force` has removed the server of a connection. A connection that was being
+    /// opened at that moment has no such standing yet, so the configuration decides.
+    #[inline]
+    pub fn is_revoked<'r>(&self, route: impl FnOnce() -> Option<&'r Route>) -> bool {
+        let targets = self.targets.borrow();
+        targets.removal == Removal::AtOnce && route().is_some_and(|route| !removed_servers::is_allowed(route, &targets))
     }
 
     /// Reads the rootDSE on a session's idle connection if its server fails the health checks, and a test is due. A

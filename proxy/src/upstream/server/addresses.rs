@@ -4,6 +4,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 use parking_lot::{Mutex, MutexGuard};
@@ -12,12 +13,16 @@ use super::after_refusal::AfterRefusal;
 use super::distance::{Distance, SafeIdleTime};
 use crate::codec::bind::{Bind, Method};
 use crate::upstream::health::address::AddressHealth;
+use crate::upstream::health::outage::MAX_SERVER_PAUSE;
 use crate::upstream::health::sickness::Sickness;
 use crate::upstream::health::view::BindAnswer;
 
 /// The resolution of `last_heard`. All workers update it, so writing it for every answer would make them contend for
 /// it.
 const LAST_HEARD_RESOLUTION_MILLISECONDS: u64 = 100;
+
+/// A request that is sent to a server after a long silence still gets this time for its answer.
+const MIN_WAIT_FOR_SILENT_SERVER: Duration = Duration::from_secs(1);
 
 /// One address, as all workers see it.
 #[derive(Debug)]
@@ -168,6 +173,34 @@ impl Address {
         self.has_break_since(self.last_heard()) || self.health().has_recent_failure()
     }
 
+    /// Returns the time since a client or a health check last got an answer.
+    pub fn silence(&self, now: ProcessTick) -> Duration {
+        now.since(self.last_heard().max(self.health().last_checked().unwrap_or_default()))
+    }
+
+    /// Returns true if it rejects new connections, and serves no client on an open one either. A server at its limit of
+    /// connections still does, and any client can bring a server to that limit.
+    fn is_gone(&self, now: ProcessTick) -> bool {
+        let may_serve = self.has_connections() && self.silence(now) < MAX_SERVER_PAUSE;
+        let health = self.health();
+        health.rejects_connections() && (!may_serve || health.is_untrusted())
+    }
+
+    /// Returns true if it has been silent for longer than a pause lasts, so that a request that was sent at `since` will
+    /// get no answer.
+    pub fn has_lost_request(&self, since: ProcessTick, now: ProcessTick) -> bool {
+        let is_silent = self.silence(now) >= MAX_SERVER_PAUSE;
+        let health = self.health();
+        // A server at its limit of connections may be silent only because it has had nothing to do.
+        let patience = if health.rejects_connections() { MAX_SERVER_PAUSE } else { MIN_WAIT_FOR_SILENT_SERVER };
+        is_silent && health.has_recent_failure() && now.since(since) >= patience
+    }
+
+    /// Returns true if it will soon count as gone, unless an open connection shows that it still serves its clients.
+    pub(in crate::upstream) fn needs_sign_of_life(&self, now: ProcessTick) -> bool {
+        self.silence(now) >= MAX_SERVER_PAUSE * 3 / 5 && self.health().rejects_connections()
+    }
+
     pub(in crate::upstream) fn has_break_since(&self, time: ProcessTick) -> bool {
         self.last_break.load(Ordering::Relaxed) >= time.0.max(1)
     }
@@ -249,6 +282,14 @@ impl Addresses {
     pub fn may_be_healthy(&self) -> bool {
         let known = self.0.lock();
         known.listed.is_empty() || known.listed.iter().any(|address| address.is_healthy())
+    }
+
+    /// Returns true if there are addresses, and none of them can serve a client.
+    pub(super) fn are_gone(&self, now: ProcessTick) -> bool {
+        let is_name_gone = self.0.lock().is_name_gone;
+        let is_gone = |it: &Arc<Address>| it.is_gone(now) || (is_name_gone && it.silence(now) >= MAX_SERVER_PAUSE);
+        let listed = self.listed();
+        !listed.is_empty() && listed.iter().all(is_gone)
     }
 
     /// Returns true if an attempt to connect would only make its client wait: all addresses are failing, and one has

@@ -41,6 +41,8 @@ pub enum Standing {
         /// The deadline for open paged searches and transactions. `None` if the connection is no longer trusted.
         finish_by: Option<ProcessTick>,
     },
+    /// `bindproxy reload --force` has removed it, so it is closed even if requests are outstanding.
+    Revoked,
 }
 
 /// The times of a paged search or a transaction, which cannot continue on another connection.
@@ -116,7 +118,7 @@ impl Routes {
         for route in self.open() {
             let standing = judge(&route);
             *route.standing.lock() = standing;
-            has_retired |= matches!(standing, Standing::Retired { .. });
+            has_retired |= matches!(standing, Standing::Retired { .. } | Standing::Revoked);
         }
         self.has_retired.store(has_retired, Ordering::Relaxed);
     }

@@ -132,6 +132,20 @@ impl TargetState {
         is_harmful || self.addresses.are_long_silent(now)
     }
 
+    /// Returns true if the last attempt has failed at every address.
+    pub fn is_failing(&self) -> bool {
+        self.has_recent_failure() && !self.addresses.has_working_one()
+    }
+
+    /// Returns true if no client can be served here, and waiting will not help.
+    ///
+    /// An upstream that leads back to the proxy does not count. With the port closed, its checks would report a refused
+    /// connection instead of the mistake.
+    pub fn is_unreachable(&self, now: ProcessTick) -> bool {
+        let is_given_up = !self.is_up() && self.is_not_worth_trying(now);
+        !self.leads_back() && (is_given_up || self.addresses.are_gone(now))
+    }
+
     /// Returns true if the server is skipped only because it denies entries, which it may merely hide.
     pub fn may_hide_entries(&self) -> bool {
         self.is_sick.load(Ordering::Relaxed)

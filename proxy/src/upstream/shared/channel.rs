@@ -20,6 +20,7 @@ use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
+use crate::upstream::server::route::Route;
 
 #[must_use]
 pub struct Channel {
@@ -57,6 +58,10 @@ impl Channel {
 
     pub fn address(&self) -> &Arc<Address> {
         &self.connection.address
+    }
+
+    pub fn route(&self) -> Option<&Route> {
+        self.connection.route.as_deref()
     }
 
     pub fn is_anonymous(&self) -> bool {
@@ -151,7 +156,7 @@ impl Channel {
         self.membership.group.choose(&self.queue).is_some()
     }
 
-    /// Forgets all outstanding requests, after the session has answered them with an error.
+    /// Lets an idle session go on after its connection was lost.
     pub fn start_over(&mut self) {
         self.connection.leave(&self.queue);
         self.queue.keep_only(0);

@@ -1,0 +1,75 @@
+//! Ends a session whose request the directory has not answered, at a moment that lets the client fail over.
+
+use std::time::Duration;
+
+use bindproxy_core::time::ProcessTick;
+
+use super::{Next, Session};
+use crate::config::WhenDown;
+use crate::metrics::{Operation, RequestResult, UpstreamResult};
+use crate::refusal::{Closing, End, Unanswered};
+
+/// While the port is open, a client that gets no answer keeps its connection for at least this long. Dovecot reconnects
+/// without a pause, and would do so hundreds of times a second.
+const MIN_CONNECTION_AGE: Duration = Duration::from_secs(1);
+/// How long a client waits for the decision whether the port closes.
+const DECISION_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Session {
+    /// Counts the outstanding operations as failed, and disconnects the client.
+    pub(super) fn give_up(&self, result: UpstreamResult, end: End) -> Next {
+        for request in self.operations.requests() {
+            let kind = Operation::from_tag(request);
+            self.worker.shared.metrics.request(kind, RequestResult::Error);
+            if let Some(attached) = self.link.attached() {
+                attached.target().metrics.request(kind, result);
+            }
+        }
+        Next::Disconnect(end)
+    }
+
+    /// Disconnects the client if the directory has not answered an extended operation in time.
+    pub(super) fn expire_extended(&self) -> Next {
+        let timeout = self.worker.with_settings(|settings| settings.request_timeout);
+        match self.operations.oldest_extended() {
+            Some(since) if self.worker.now().since(since) >= timeout => {
+                self.give_up(UpstreamResult::Timeout, Unanswered::TimedOut.into())
+            }
+            Some(_) | None => Next::Continue,
+        }
+    }
+
+    /// Returns true if the port is closed, and a request that was sent at `since` will get no answer. Its client would
+    /// otherwise wait until TCP gives up, although its next address may work.
+    pub(super) fn waits_in_vain(&self, since: ProcessTick) -> bool {
+        self.listener.when_down == WhenDown::Refuse
+            && self.worker.shared.dialer.reachability.is_cut_off()
+            && self.link.attached().is_some_and(|it| it.address().has_lost_request(since, self.worker.now()))
+    }
+
+    /// Waits until the client may see its connection end.
+    ///
+    /// libldap tries its next address only if it cannot connect, and many applications reconnect only once. So if no
+    /// server can be reached, the port must close first.
+    pub(super) async fn wait_before_closing(&self, end: &End) {
+        let (may_be_outage, min_age) = match end {
+            // The directory has closed the connection, which the client would see without the proxy too.
+            End::Unanswered(Unanswered::ConnectionLost) | End::Explained(Closing::AnswerCutShort, _) => {
+                (true, Duration::ZERO)
+            }
+            End::Unanswered(cause) => (*cause == Unanswered::NoServer, MIN_CONNECTION_AGE),
+            _ => return,
+        };
+        let reachability = &self.worker.shared.dialer.reachability;
+        let waiting = async {
+            if may_be_outage && !self.worker.with_settings(|settings| settings.targets.has_untroubled_server()) {
+                let _ = tokio::time::timeout(DECISION_TIMEOUT, reachability.confirm()).await;
+            }
+            tokio::time::sleep(min_age.saturating_sub(self.handle.age(self.worker.now()))).await;
+        };
+        tokio::select! {
+            () = reachability.until_ports_are_closed(), if self.listener.when_down == WhenDown::Refuse => {}
+            () = waiting => {}
+        }
+    }
+}

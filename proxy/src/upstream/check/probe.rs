@@ -1,0 +1,60 @@
+//! The probe that decides whether the port is open: a read of the rootDSE at every server.
+
+use std::sync::Arc;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+
+use super::checker::MAX_ADDRESSES;
+use super::diagnosis::diagnose;
+use super::{CheckError, read_root_at, send_unbind};
+use crate::upstream::connection::connect::Dialer;
+use crate::upstream::connection::implicit_login::FirstUse;
+use crate::upstream::health::address::Observation;
+use crate::upstream::health::outage::Failure;
+use crate::upstream::server::Target;
+use crate::upstream::server::addresses::Address;
+use crate::upstream::targets::Targets;
+
+/// Returns true as soon as one server answers.
+///
+/// Timeouts do not count against a server. Probes are ten times as frequent as health checks, so a short pause would
+/// mark it down.
+pub async fn reaches_any(dialer: &Dialer, targets: Arc<Targets>) -> bool {
+    let probes: FuturesUnordered<_> = targets.iter().map(|target| reaches(dialer, target, &targets)).collect();
+    probes.any(std::future::ready).await
+}
+
+async fn reaches(dialer: &Dialer, target: &Arc<Target>, targets: &Targets) -> bool {
+    let limit = targets.policy.connect_timeout_seconds.duration();
+    let policy = &targets.policy.health_check;
+    let mut errors = Vec::new();
+    let addresses = dialer.addresses(target, limit).await.unwrap_or_else(|error| {
+        errors.push(error.into());
+        Vec::new()
+    });
+    let probe = |address: Arc<Address>| async {
+        let read = read_root_at(dialer, target, address.clone(), &targets.check_mark, FirstUse::Check, limit).await;
+        (address, read)
+    };
+    let mut probes: FuturesUnordered<_> = addresses.into_iter().take(MAX_ADDRESSES).map(probe).collect();
+    let mut is_silent = false;
+    while let Some((address, read)) = probes.next().await {
+        match read {
+            Ok((mut connection, _)) => {
+                target.observe(&address, Observation::Answered);
+                send_unbind(&mut connection).await;
+                return true;
+            }
+            Err(error) if error.failure() == Some(Failure::Timeout) => is_silent = true,
+            Err(error) => {
+                error.note(target, &address, policy, dialer.clock.now());
+                errors.push(error);
+            }
+        }
+    }
+    if !is_silent {
+        target.record_check(Err(diagnose(target, &CheckError::most_informative(errors, limit))), policy);
+    }
+    false
+}

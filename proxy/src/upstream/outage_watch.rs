@@ -1,0 +1,59 @@
+//! Decides when the proxy is cut off from the directory, and probes the servers while they all fail.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+
+use super::check::probe;
+use super::connection::connect::Dialer;
+use super::targets::Targets;
+
+const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Watches the servers that `current` returns until the task is aborted. `sweep` makes the workers check their
+/// connections and their waiting clients at once.
+///
+/// The proxy is cut off only after a probe of its own has failed. Clients can cause failures too, for example with binds
+/// that wait for a second factor, and must not be able to close the port.
+pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep: impl Fn()) {
+    let reachability = &dialer.reachability;
+    // They overlap, so that a server that drops packets is noticed as soon as it is back.
+    let mut probes = FuturesUnordered::new();
+    let mut next_probe = dialer.clock.now();
+    let mut has_probe_failed = false;
+    let mut is_requested = false;
+    loop {
+        let targets = current();
+        let now = dialer.clock.now();
+        let are_all_failing = targets.iter().all(|target| target.state.is_failing() && !target.state.leads_back());
+        has_probe_failed &= are_all_failing;
+        let is_cut_off = has_probe_failed && targets.iter().all(|target| target.state.is_unreachable(now));
+        if reachability.set_cut_off(is_cut_off) && is_cut_off {
+            sweep();
+        }
+        if (are_all_failing || is_requested) && now >= next_probe && reachability.has_ports() {
+            if !is_cut_off {
+                // An idle connection that a stopped server has closed would otherwise keep the port open.
+                sweep();
+            }
+            is_requested = false;
+            next_probe = now.after(PROBE_INTERVAL);
+            probes.push(probe::reaches_any(&dialer, targets));
+        }
+        let until_probe = Some(now.until(next_probe)).filter(|time| !time.is_zero());
+        tokio::select! {
+            biased;
+            Some(is_reached) = probes.next() => {
+                has_probe_failed = !is_reached;
+                if is_reached {
+                    reachability.note_success();
+                }
+            }
+            () = reachability.until_probe_is_requested() => is_requested = true,
+            () = tokio::time::sleep(until_probe.unwrap_or(POLL_INTERVAL).min(POLL_INTERVAL)) => {}
+        }
+    }
+}

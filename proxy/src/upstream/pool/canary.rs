@@ -1,0 +1,45 @@
+//! Checks out the connections on which clients test a server that looks empty.
+
+use std::sync::Arc;
+
+use super::checkout::ConnectTimeouts;
+use super::{Need, Pool, SLOT_RETURN_WAIT};
+use crate::codec::bind::Bind;
+use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::connection::exclusive::ExclusiveConnection;
+use crate::upstream::server::Target;
+
+/// Why a bind goes to a server that looks empty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Canary {
+    /// A standby has rejected the client's write.
+    Writer,
+    /// The bind would fail at all other servers.
+    LastResort,
+}
+
+impl Pool {
+    /// Checks out a connection to the server that has chosen the name of this bind as a canary, or to its last resort.
+    pub async fn checkout_for_canary_login(&self, bind: &Bind) -> Option<(Box<ExclusiveConnection>, Canary)> {
+        let (target, canary) = match self.routing.begin_canary_login(bind) {
+            Some(chosen) => (chosen, Canary::Writer),
+            None => (self.routing.last_resort(bind)?, Canary::LastResort),
+        };
+        let connection = self.checkout_for_test(&target, Need::SimpleBind(None)).await?;
+        // A last resort with several addresses may have one that is certainly empty.
+        let is_fit = canary == Canary::Writer || connection.address.health().may_have_users();
+        is_fit.then(|| (ExclusiveConnection::new(connection), canary))
+    }
+
+    /// Checks out a connection to the standby that anonymous searches are to test, if there is one.
+    pub async fn checkout_for_test_search(&self) -> Option<Box<ExclusiveConnection>> {
+        let connection = self.checkout_for_test(&self.routing.standby_for_searches()?, Need::Anonymous).await?;
+        let is_fit = connection.address.health().may_be_complete();
+        is_fit.then(|| ExclusiveConnection::new(connection))
+    }
+
+    async fn checkout_for_test(&self, target: &Arc<Target>, need: Need) -> Option<UpstreamConnection> {
+        let limit = self.routing.targets().policy.connect_timeout_seconds.duration();
+        self.checkout_with_slot(target, need, SLOT_RETURN_WAIT, ConnectTimeouts::of(limit, self.now())).await.ok()
+    }
+}

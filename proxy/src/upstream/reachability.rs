@@ -1,0 +1,101 @@
+//! Whether the proxy is *cut off*, which means that it can reach no directory server, and whether its ports have closed.
+
+use tokio::sync::{Notify, watch};
+
+#[derive(Default)]
+pub struct Reachability {
+    state: watch::Sender<State>,
+    probe_request: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    is_cut_off: bool,
+    /// Counts the times that the proxy was cut off.
+    outages: u64,
+    /// Counts the probes that have reached a server.
+    successes: u64,
+    /// The listeners that close their port, and how many of them have not done so.
+    ports: usize,
+    open_ports: usize,
+}
+
+impl State {
+    fn are_ports_closed(&self) -> bool {
+        self.is_cut_off && self.open_ports == 0
+    }
+}
+
+/// The port of a listener with `whenDown: Refuse`.
+pub struct Port<'a>(&'a Reachability);
+
+impl Reachability {
+    pub fn is_cut_off(&self) -> bool {
+        self.state.borrow().is_cut_off
+    }
+
+    /// Registers a port that is open.
+    pub fn add_port(&self) -> Port<'_> {
+        self.state.send_modify(|state| {
+            state.ports += 1;
+            state.open_ports += 1;
+        });
+        Port(self)
+    }
+
+    /// Asks for a probe, and waits until one has reached a server or the ports have closed.
+    pub async fn confirm(&self) {
+        let before = self.state.borrow().successes;
+        self.probe_request.notify_one();
+        self.until(|state| state.ports == 0 || state.successes > before || state.are_ports_closed()).await;
+    }
+
+    pub async fn until_ports_are_closed(&self) {
+        self.until(State::are_ports_closed).await;
+    }
+
+    /// Waits for the next time that the proxy is cut off.
+    pub async fn until_next_outage(&self) {
+        let before = self.state.borrow().outages;
+        self.until(|state| state.outages > before).await;
+    }
+
+    async fn until(&self, holds: impl FnMut(&State) -> bool) {
+        // Cannot fail, because `self` has the sender.
+        let _ = self.state.subscribe().wait_for(holds).await;
+    }
+
+    pub(super) fn has_ports(&self) -> bool {
+        self.state.borrow().ports > 0
+    }
+
+    pub(super) async fn until_probe_is_requested(&self) {
+        self.probe_request.notified().await;
+    }
+
+    pub(super) fn note_success(&self) {
+        self.state.send_modify(|state| state.successes += 1);
+    }
+
+    /// Returns true if that is a change.
+    pub(super) fn set_cut_off(&self, is_cut_off: bool) -> bool {
+        self.state.send_if_modified(|state| {
+            let is_change = std::mem::replace(&mut state.is_cut_off, is_cut_off) != is_cut_off;
+            state.outages += u64::from(is_change && is_cut_off);
+            is_change
+        })
+    }
+}
+
+impl Port<'_> {
+    pub async fn until_it_must_close(&self) {
+        self.0.until(|state| state.is_cut_off).await;
+    }
+
+    /// Reports that the port has closed, and waits until it may open.
+    pub async fn stay_closed(&self) {
+        self.0.state.send_modify(|state| state.open_ports -= 1);
+        self.0.until(|state| !state.is_cut_off).await;
+        self.0.state.send_modify(|state| state.open_ports += 1);
+    }
+}
