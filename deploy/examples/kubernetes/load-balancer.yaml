@@ -40,7 +40,8 @@ spec:
       # Sends the header on this port only. Older controllers support only aws-load-balancer-proxy-protocol: "*",
       # which applies to all ports.
       service.beta.kubernetes.io/aws-load-balancer-proxy-protocol-per-target-group: "636"
-      # Health checks also include the header, which /readyz does not accept.
+      # Health checks also include the header, which /readyz does not accept. This check fails while a pod cannot
+      # reach any directory server, because the pod then closes its port.
       service.beta.kubernetes.io/aws-load-balancer-healthcheck-protocol: tcp
   limits:
     maxConnectionsPerClient: 200

@@ -219,7 +219,8 @@ pub struct AdminArgs {
 /// Arguments of `reload`.
 #[derive(Clone, Debug, Args)]
 pub struct ReloadArgs {
-    /// Apply a change to the directory servers even if none of them responds, as SIGHUP does.
+    /// Apply a change to the directory servers even if none of them responds, and close all connections to a removed
+    /// server at once.
     #[arg(long)]
     pub force: bool,
     /// The proxy to ask.
