@@ -2,7 +2,7 @@
 
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::slapd::Slapd;
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::server::{RIGHT, Server};
@@ -44,7 +44,9 @@ fn an_empty_server_at_one_address_is_skipped() {
     with_site(false, |mut site| {
         site.infect(0, Illness::Empty);
         let proxy = site.by_name().section("upstreamPolicy", BRISK).start();
-        wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == 0);
+        wait::until_true("the login", PATIENCE, || {
+            try_login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == Some(0)
+        });
         proxy.wait_for_gauge("bindproxy_upstream_sick", &[("reason", "entries_missing")], 1.0);
     });
 }
@@ -59,8 +61,7 @@ fn a_client_that_stays_is_cut_off_from_an_address_that_freezes() {
         site.heal(1, Illness::Refused);
         site.infect(0, Illness::Frozen);
         client.send(&request::message(2, &request::search(&dn, Scope::Base, &request::present("sn"), &[], 0)));
-        let answers: Vec<_> = client.frames_to_end().iter().map(|frame| (frame.message_id(), frame.code())).collect();
-        assert_eq!(answers, [(2, 52)]);
+        assert!(client.frames_to_end().is_empty());
         assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
     });
 }

@@ -7,7 +7,7 @@ use bindproxy_tests::front::{self, Front, Request, Script};
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{ber, request};
 
@@ -37,13 +37,13 @@ fn a_server_whose_settings_forbid_binds_is_skipped_until_they_are_fixed() {
         first.reconfigure(&Settings { global, ..Settings::default() });
         let (proxy, dn) = (two(&first.endpoint(), &second).start(), Slapd::dn("person-0"));
         assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), code);
-        wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &dn, RIGHT) == 0);
+        wait::until_true("the login", PATIENCE, || try_login(&proxy.endpoint(), &dn, RIGHT) == Some(0));
         during_checks(&second, || assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0));
 
         first.reconfigure(&Settings::default());
         let before = first.binds(&dn);
         wait::until_true("the return", PATIENCE, || {
-            login(&proxy.endpoint(), &dn, RIGHT) == 0 && first.binds(&dn) > before
+            try_login(&proxy.endpoint(), &dn, RIGHT) == Some(0) && first.binds(&dn) > before
         });
     }
 }
@@ -57,7 +57,9 @@ fn a_server_that_fails_or_drops_every_bind_is_skipped() {
         let both = two(&front.endpoint(), &second);
         let proxy =
             if has_soft_lockout { with_reader(both, &scratch).section("softLockout", "") } else { both }.start();
-        wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == 0);
+        wait::until_true("the login", PATIENCE, || {
+            try_login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == Some(0)
+        });
     }
 }
 
@@ -67,7 +69,9 @@ fn a_name_outside_the_bases_does_not_hide_that_binds_fail() {
     let second = slapd(Settings::default());
     let front = Front::before(first.endpoint(), Arc::new(FailsBinds("", Some(52))));
     let proxy = two(&front.endpoint(), &second).start();
-    wait::until_true("the second server", PATIENCE, || login(&proxy.endpoint(), "cn=admin,cn=config", "any") == 49);
+    wait::until_true("the second server", PATIENCE, || {
+        try_login(&proxy.endpoint(), "cn=admin,cn=config", "any") == Some(49)
+    });
 }
 
 #[test]

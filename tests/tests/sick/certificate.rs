@@ -7,7 +7,7 @@ use bindproxy_tests::ldap::Security;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::server::{RIGHT, slapd};
@@ -25,7 +25,7 @@ fn certificate_expiry_is_announced_and_no_resumed_session_hides_it() {
     let upstream = secured.ldaps().secured(Security::Ldaps, &authority.ca_file);
     let proxy = Configuration::in_front_of(&upstream).section("upstreamPolicy", BRISK).argument("--workers=1").start();
     assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
-    wait::until_true("the refusal", PATIENCE, || login(&proxy.endpoint(), &dn, RIGHT) == 52);
+    wait::until_true("the refusal", PATIENCE, || try_login(&proxy.endpoint(), &dn, RIGHT).is_none());
     assert!(proxy.get("/statusz").unwrap().1.contains("TLSVerifyFailed"));
     assert_eq!(proxy.log().matches("the certificate of the directory server expires").count(), 1);
     assert_eq!(

@@ -9,7 +9,7 @@ use bindproxy_tests::reading::ask;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 use serde_json::Value;
 
@@ -50,7 +50,7 @@ fn right_passwords_work_once_the_only_server_is_filled() {
         assert_eq!([&known, &unknown, &phone].map(|dn| login(&front, dn, RIGHT)), [49; 3]);
 
         server.fill();
-        let all_log_in = || [&known, &unknown, &phone].iter().all(|dn| login(&front, dn, RIGHT) == 0);
+        let all_log_in = || [&known, &unknown, &phone].iter().all(|dn| try_login(&front, dn, RIGHT) == Some(0));
         wait::until_true("the right passwords to work", Duration::from_secs(8), all_log_in);
         if reads.is_none() {
             let asked = server.binds(&phone);
@@ -68,7 +68,7 @@ fn an_old_password_is_asked_about_once_after_the_server_is_filled() {
     assert_eq!([(); 3].map(|()| login(&front, &phone, "old")), [49; 3]);
     server.fill();
     wait::until_true("the second attempt", PATIENCE, || {
-        login(&front, &phone, "old") == 49 && server.binds(&phone) == 2
+        try_login(&front, &phone, "old") == Some(49) && server.binds(&phone) == 2
     });
     for _ in 0..2 {
         wait_for_check(&server);
@@ -116,7 +116,7 @@ fn a_replica_halfway_through_its_first_copy_is_skipped() {
     // The first write gives a provider its contextCSN.
     let dn = whole.add_user("late", RIGHT);
     let proxy = two(&half, &whole).section("upstreamPolicy", BRISK).start();
-    wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &dn, RIGHT) == 0);
+    wait::until_true("the login", PATIENCE, || try_login(&proxy.endpoint(), &dn, RIGHT) == Some(0));
     assert!(proxy.log().contains("lacks the contextCSN"), "{}", proxy.log());
 }
 
@@ -127,7 +127,7 @@ fn the_reader_account_shows_that_a_server_is_empty_where_anonymous_clients_see_n
     let second = slapd(closed());
     let scratch = Scratch::new("closed");
     let proxy = with_reader(two(&first, &second).section("upstreamPolicy", BRISK), &scratch).start();
-    wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == 0);
+    wait::until_true("the login", PATIENCE, || try_login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == Some(0));
     assert_eq!(proxy.metric("bindproxy_upstream_sick", &MISSING), 1.0);
 }
 
@@ -137,13 +137,13 @@ fn right_passwords_work_when_the_filled_server_is_back_beside_an_empty_one() {
     let mut second = slapd(Settings::default());
     let slow_return = "healthCheck: {intervalSeconds: 1, successThreshold: 6}";
     let proxy = two(&first, &second).section("upstreamPolicy", slow_return).start();
-    let log_in = || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT);
+    let log_in = || try_login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT);
     proxy.wait_for_gauge("bindproxy_upstream_sick", &MISSING, 1.0);
     second.stop();
     proxy.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "second")], 0.0);
-    assert_eq!(log_in(), 49);
+    assert_eq!(log_in(), Some(49));
     second.start_again();
-    wait::until_true("the login", PATIENCE, || log_in() == 0);
+    wait::until_true("the login", PATIENCE, || log_in() == Some(0));
 }
 
 #[test]
@@ -164,7 +164,7 @@ fn the_reader_account_shows_that_389_ds_has_only_its_base_entry() {
     let both = both.upstream("filled", &filled.endpoint(), "priority: 1").section("upstreamPolicy", BRISK);
     let scratch = Scratch::new("new");
     let proxy = with_reader(both, &scratch).start();
-    wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == 0);
+    wait::until_true("the login", PATIENCE, || try_login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == Some(0));
 }
 
 #[test]
@@ -179,7 +179,9 @@ fn a_dead_link_is_found_where_only_binds_show_it() {
     assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
 
     first.reconfigure(&Settings::default());
-    wait::until_true("the return", PATIENCE, || login(&proxy.endpoint(), &dn, RIGHT) == 0 && first.binds(&dn) > 1);
+    wait::until_true("the return", PATIENCE, || {
+        try_login(&proxy.endpoint(), &dn, RIGHT) == Some(0) && first.binds(&dn) > 1
+    });
 }
 
 #[test]

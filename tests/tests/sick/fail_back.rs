@@ -13,7 +13,7 @@ use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::harmless::{during_checks, two};
@@ -199,7 +199,7 @@ fn an_empty_primary_gets_one_login_of_a_refused_writer_and_its_refusal_is_not_pa
     assert_eq!(pool.ask(&write).code(), 53);
     assert!(pool.frames_to_end().is_empty());
 
-    assert_eq!([&other, &writer, &writer].map(|dn| login(&proxy.endpoint(), dn, RIGHT)), [0, 52, 0]);
+    assert_eq!([&other, &writer, &writer].map(|dn| try_login(&proxy.endpoint(), dn, RIGHT)), [Some(0), None, Some(0)]);
     assert_eq!(crowd::log_in(&proxy.endpoint(), &writer, RIGHT).ask(&write).code(), 53);
     assert_eq!(login(&proxy.endpoint(), &writer, RIGHT), 0);
     assert_eq!([&writer, &other].map(|dn| primary.binds(dn)), [1, 0]);

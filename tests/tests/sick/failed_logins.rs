@@ -10,7 +10,7 @@ use bindproxy_tests::front::{self, Front, Request, Script};
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::harmless::is_sick;
@@ -135,11 +135,11 @@ fn a_server_whose_backend_hangs_is_skipped_when_another_accepts_a_login_that_has
     let proxy = both
         .section("upstreamPolicy", &format!("{BRISK}, connectTimeoutSeconds: 60, requestTimeoutSeconds: 4"))
         .start();
-    let log_in = |uid| login(&proxy.endpoint(), &Slapd::dn(uid), RIGHT);
+    let log_in = |uid| try_login(&proxy.endpoint(), &Slapd::dn(uid), RIGHT);
     let together =
         thread::scope(|scope| PHONES.map(|uid| scope.spawn(move || log_in(uid))).map(|it| it.join().unwrap()));
-    assert_eq!((together, is_sick(&proxy)), ([52; 3], false));
-    assert_eq!([log_in(PHONES[0]), log_in("person-0")], [0; 2]);
+    assert_eq!((together, is_sick(&proxy)), ([None; 3], false));
+    assert_eq!([log_in(PHONES[0]), log_in("person-0")], [Some(0); 2]);
     assert_eq!(proxy.metric("bindproxy_upstream_sick", &[("reason", "logins_fail")]), 1.0);
 }
 

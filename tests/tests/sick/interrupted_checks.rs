@@ -3,14 +3,14 @@
 use std::thread::{self, sleep};
 use std::time::Duration;
 
-use bindproxy::codec::code::{SUCCESS, UNAVAILABLE};
+use bindproxy::codec::code::SUCCESS;
 use bindproxy::codec::op;
 use bindproxy_tests::front::Front;
 use bindproxy_tests::hold::Hold;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Slapd;
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::server::{RIGHT, Server};
@@ -49,7 +49,7 @@ fn a_stalled_server_outranks_an_empty_one_of_any_priority() {
 
         stall.begin();
         proxy.wait_for_gauge("bindproxy_upstream_sick", &[("upstream", "complete")], 1.0);
-        assert_eq!(login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT), UNAVAILABLE);
+        assert_eq!(try_login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT), None);
         stall.release();
         assert_eq!(login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT), SUCCESS);
     }

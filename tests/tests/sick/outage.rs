@@ -34,13 +34,14 @@ fn a_long_silence_of_all_servers_piles_nothing_up() {
     let client = |number: usize| {
         sleep(BETWEEN_LOGINS * number as u32 / CLIENTS as u32);
         while !is_over.load(Ordering::Relaxed) {
-            let mut connection = proxy.endpoint().connect();
-            connection.set_patience(Duration::from_secs(120));
-            match connection.bind(&Slapd::dn(&format!("person-{}", number % PERSONS)), RIGHT) {
-                0 => _ = logins.fetch_add(1, Ordering::Relaxed),
-                _ => *last_failure.lock() = clock.elapsed(),
+            let result = proxy.endpoint().try_connect().ok().and_then(|mut connection| {
+                connection.set_patience(Duration::from_secs(120));
+                connection.try_bind(&Slapd::dn(&format!("person-{}", number % PERSONS)), RIGHT)
+            });
+            match result {
+                Some(0) => _ = logins.fetch_add(1, Ordering::Relaxed),
+                Some(_) | None => *last_failure.lock() = clock.elapsed(),
             }
-            drop(connection);
             sleep(BETWEEN_LOGINS);
         }
     };

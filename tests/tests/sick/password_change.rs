@@ -54,7 +54,7 @@ fn new_password_works_afterwards(change: impl Fn(&str) -> Vec<u8>, client_waits:
     filter.wait_for(HELD);
     assert_eq!(login(&front, &dn, "new"), 49);
     if client_waits {
-        assert_eq!(owner.frame().code(), 52);
+        assert!(owner.frames_to_end().is_empty());
         assert_eq!(login(&front, &dn, "new"), 49);
     }
     drop(owner);

@@ -3,15 +3,15 @@
 use std::thread::{self, sleep};
 use std::time::Duration;
 
-use bindproxy_tests::crowd;
 use bindproxy_tests::forwarder::State;
 use bindproxy_tests::lab::names::Names;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::try_login;
 use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{crowd, ports};
 
 use crate::server::{PERSONS, RIGHT, Server, slapd};
 use crate::site::{BRISK, Site};
@@ -19,11 +19,13 @@ use crate::site::{BRISK, Site};
 /// `connectTimeoutSeconds` keeps its default, and a busy machine cannot make the wait too short.
 const LONG_WAIT: &str = "requestTimeoutSeconds: 60";
 
-/// Begins `count` logins, one every `gap`, then calls `meanwhile`, and returns their results.
-fn logins(front: &Endpoint, count: usize, gap: Duration, meanwhile: impl FnOnce()) -> Vec<u32> {
+/// Begins `count` logins, one every `gap`, then calls `meanwhile`, and returns their results, or `None` for
+/// those that got no answer.
+fn logins(front: &Endpoint, count: usize, gap: Duration, meanwhile: impl FnOnce()) -> Vec<Option<u32>> {
     thread::scope(|scope| {
         let begin = |number| {
-            let login = scope.spawn(move || login(front, &Slapd::dn(&format!("person-{}", number % PERSONS)), RIGHT));
+            let login =
+                scope.spawn(move || try_login(front, &Slapd::dn(&format!("person-{}", number % PERSONS)), RIGHT));
             sleep(gap);
             login
         };
@@ -34,7 +36,7 @@ fn logins(front: &Endpoint, count: usize, gap: Duration, meanwhile: impl FnOnce(
 }
 
 /// Freezes a server for 8 s, and returns the results of the logins that began meanwhile.
-fn logins_during_pause(front: &Endpoint, server: &Server) -> Vec<u32> {
+fn logins_during_pause(front: &Endpoint, server: &Server) -> Vec<Option<u32>> {
     server.process().freeze();
     logins(front, 16, Duration::from_millis(500), || server.process().thaw())
 }
@@ -44,7 +46,7 @@ fn logins_wait_for_the_only_server_while_it_pauses() {
     let mut servers = [Server::slapd()];
     let site = Site::new(&mut servers, true);
     let proxy = site.by_upstreams().section("upstreamPolicy", LONG_WAIT).start();
-    assert_eq!(logins_during_pause(&proxy.endpoint(), &site.servers[0]), [0; 16]);
+    assert_eq!(logins_during_pause(&proxy.endpoint(), &site.servers[0]), [Some(0); 16]);
     assert_eq!(site.servers[0].binds().iter().sum::<usize>(), 16, "no bind is sent twice");
 }
 
@@ -83,7 +85,7 @@ fn stall_beside_standby(configure: fn(&Site<'_>) -> (Configuration, Option<Names
             sleep(Duration::from_secs(4));
             site.servers[0].process().thaw();
         });
-        assert_eq!((results, writer.join().unwrap(), write_once()), (vec![0; 3], 0, 0));
+        assert_eq!((results, writer.join().unwrap(), write_once()), (vec![Some(0); 3], 0, 0));
     });
     assert_eq!(site.servers[1].binds().iter().sum::<usize>(), 0, "logins at the standby");
 }
@@ -98,7 +100,7 @@ fn a_long_request_timeout_does_not_keep_logins_from_the_standby() {
     let policy = "requestTimeoutSeconds: 300, healthCheck: {enabled: false}";
     let proxy = site.by_upstreams().section("upstreamPolicy", policy).start();
     site.servers[0].process().freeze();
-    assert_eq!(logins(&proxy.endpoint(), 1, Duration::ZERO, || {}), [0]);
+    assert_eq!(logins(&proxy.endpoint(), 1, Duration::ZERO, || {}), [Some(0)]);
     assert_eq!(site.servers[1].binds().iter().sum::<usize>(), 1);
 }
 
@@ -112,7 +114,7 @@ fn a_rush_of_logins_gets_in_at_a_server_that_takes_longer_than_the_connect_timeo
         sleep(Duration::from_secs(3));
         site.forwarders[0].set(State::Open);
     });
-    assert_eq!(results, [0; 100]);
+    assert_eq!(results, [Some(0); 100]);
     assert!(!proxy.log().contains("upstream is down"), "{}", proxy.log());
 }
 
@@ -125,12 +127,12 @@ fn logins_work_in_a_rolling_restart_that_is_faster_than_the_checks() {
     let proxy = site.by_upstreams().section("upstreamPolicy", "connectTimeoutSeconds: 60").start();
     site.forwarders[0].set(State::Refused);
     wait::until_true("the first server to count as down", PATIENCE, || {
-        assert_eq!(logins(&proxy.endpoint(), 1, Duration::ZERO, || {}), [0]);
+        assert_eq!(logins(&proxy.endpoint(), 1, Duration::ZERO, || {}), [Some(0)]);
         proxy.metric("bindproxy_upstream_up", &[("upstream", "ldap0")]) == 0.0
     });
     site.forwarders[0].set(State::Open);
     site.forwarders[1].set(State::Refused);
-    assert_eq!(logins(&proxy.endpoint(), 8, Duration::from_millis(50), || {}), [0; 8]);
+    assert_eq!(logins(&proxy.endpoint(), 8, Duration::from_millis(50), || {}), [Some(0); 8]);
 }
 
 #[test]
@@ -142,29 +144,33 @@ fn logins_wait_for_a_primary_that_pauses_rather_than_fail_at_an_empty_standby() 
     let site = Site::new(&mut servers, true);
     let proxy = site.by_upstreams().section("upstreamPolicy", &format!("{LONG_WAIT}, {BRISK}")).start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[("upstream", "ldap1")], 1.0);
-    assert_eq!(logins_during_pause(&proxy.endpoint(), &site.servers[0]), [0; 16]);
+    assert_eq!(logins_during_pause(&proxy.endpoint(), &site.servers[0]), [Some(0); 16]);
 }
 
 #[test]
 fn after_a_long_silence_logins_fail_without_an_attempt_until_the_server_is_back() {
     let mut servers = [Server::slapd()];
     let site = Site::new(&mut servers, true);
-    let proxy = site.by_upstreams().section("upstreamPolicy", BRISK).start();
+    let address = ports::free_address();
+    let listener = format!("name: answering, address: '{address}', whenDown: Answer");
+    let proxy = site.by_upstreams().listener(&listener).section("upstreamPolicy", BRISK).start();
+    let answering = Endpoint::tcp(address);
     let (front, attempts) = (proxy.endpoint(), || site.forwarders[0].connections());
-    assert_eq!(logins(&front, 1, Duration::ZERO, || {}), [0]);
+    assert_eq!(logins(&front, 1, Duration::ZERO, || {}), [Some(0)]);
     site.servers[0].process().freeze();
     let frozen = wait::Stopwatch::start();
 
     proxy.wait_for_gauge("bindproxy_upstream_up", &[], 0.0);
     let before = attempts();
-    assert_eq!(logins(&front, 200, Duration::ZERO, || {}), [52; 200]);
+    assert_eq!(logins(&front, 200, Duration::ZERO, || {}), [None; 200]);
     assert!(attempts() - before < 100, "{} attempts at a server that is down", attempts() - before);
 
     sleep(Duration::from_secs(27).saturating_sub(frozen.elapsed()));
+    wait::until_true("the port to close", PATIENCE, || front.try_connect().is_err());
     let failures = || proxy.metric("bindproxy_upstream_connect_failures_total", &[]);
     let before = failures();
-    assert_eq!((logins(&front, 20, Duration::ZERO, || {}), failures()), (vec![52; 20], before));
+    assert_eq!((logins(&answering, 20, Duration::ZERO, || {}), failures()), (vec![Some(52); 20], before));
 
     site.servers[0].process().thaw();
-    wait::until_true("a login", PATIENCE, || logins(&front, 1, Duration::ZERO, || {}) == [0]);
+    wait::until_true("a login", PATIENCE, || logins(&front, 1, Duration::ZERO, || {}) == [Some(0)]);
 }

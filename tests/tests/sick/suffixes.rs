@@ -2,7 +2,7 @@
 
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::slapd::{GUEST, SecondSuffix, Settings, Slapd};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::harmless::{during_checks, is_sick, two};
@@ -25,6 +25,6 @@ fn a_primary_with_an_empty_database_is_used_until_somebody_logs_in_below_that_on
     assert_eq!((standby.binds(&dn), is_sick(&proxy)), (0, false), "{}", proxy.log());
 
     assert_eq!(login(&proxy.endpoint(), &Slapd::dn("person-1"), RIGHT), 0);
-    wait::until_true("the guest", PATIENCE, || login(&proxy.endpoint(), GUEST, RIGHT) == 0);
+    wait::until_true("the guest", PATIENCE, || try_login(&proxy.endpoint(), GUEST, RIGHT) == Some(0));
     assert!(proxy.log().contains("it does not show the entry o=guests"), "{}", proxy.log());
 }

@@ -4,7 +4,6 @@ use std::process::Command;
 
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::Configuration;
-use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
@@ -17,13 +16,12 @@ use crate::site::BRISK;
 fn a_listener_that_refuses_sends_libldap_on_and_opens_again_by_itself() {
     let mut server = slapd(Settings::default());
     let other = slapd(Settings::default());
-    let (address, scratch, dn) = (ports::free_address(), Scratch::new("when-down"), Slapd::dn("person-0"));
-    let refusing = [Endpoint::tcp(address), Endpoint::unix(&scratch.join("socket"))];
+    let (address, dn) = (ports::free_address(), Slapd::dn("person-0"));
     let mut proxy = Configuration::in_front_of(&server.endpoint())
-        .listener(&format!("name: refusing, address: '{address}', whenDown: Refuse"))
-        .listener(&format!("name: socket, socket: {}, whenDown: Refuse", scratch.join("socket").display()))
+        .listener(&format!("name: answering, address: '{address}', whenDown: Answer"))
         .section("upstreamPolicy", BRISK)
         .start();
+    let (refusing, answering) = ([proxy.endpoint(), proxy.unix()], Endpoint::tcp(address));
     let who_am_i = |first: &Endpoint| {
         let addresses = format!("{} {}", first.url(), other.endpoint().url());
         process::outcome(Command::new("ldapwhoami").args(["-x", "-H", &addresses, "-D", &dn, "-w", RIGHT])).0.code()
@@ -33,8 +31,8 @@ fn a_listener_that_refuses_sends_libldap_on_and_opens_again_by_itself() {
         assert_eq!(connected.who_am_i(), "");
         server.stop();
         wait::until_true("both to be closed", PATIENCE, || refusing.iter().all(|it| it.try_connect().is_err()));
-        assert_eq!([who_am_i(&refusing[0]), who_am_i(&proxy.endpoint())], [Some(0), Some(52)]);
-        assert_eq!((other.binds(&dn), connected.bind(&dn, RIGHT)), (round, 52));
+        assert_eq!([who_am_i(&refusing[0]), who_am_i(&answering)], [Some(0), Some(52)]);
+        assert_eq!((other.binds(&dn), connected.try_bind(&dn, RIGHT)), (round, None));
         assert_eq!(proxy.get("/readyz").unwrap().0, 200);
 
         server.start_again();

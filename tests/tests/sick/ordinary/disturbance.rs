@@ -7,7 +7,7 @@ use bindproxy_tests::forwarder::State;
 use bindproxy_tests::lab::names::{Manner, Names};
 use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::slapd::Slapd;
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::try_login;
 use rand::{Rng, RngExt as _};
 
 use super::office::Office;
@@ -128,7 +128,7 @@ impl Disturbance {
 
 fn change_passwords(site: &Site<'_>, office: &Office, hire: &impl Fn(Habit)) {
     let phones: Vec<_> = (0..PHONES).map(|number| Slapd::dn(&format!("phone-{number}"))).collect();
-    let poll = || phones.iter().for_each(|dn| _ = login(&office.proxy, dn, RIGHT));
+    let poll = || phones.iter().for_each(|dn| _ = try_login(&office.proxy, dn, RIGHT));
     poll();
     for server in site.servers.iter() {
         phones.iter().for_each(|dn| server.set_password(dn, "new"));

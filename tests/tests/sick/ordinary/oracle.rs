@@ -4,6 +4,8 @@ use std::ops::Range;
 use std::thread::sleep;
 use std::time::Duration;
 
+use bindproxy::codec::code::{BUSY, UNAVAILABLE};
+
 use super::twins::{Fault, Habit, Round};
 use crate::clients::SLOW;
 use crate::server::Server;
@@ -81,10 +83,13 @@ pub(super) fn judge(round: &Round, events: &Events, has_checks: bool) -> Verdict
         is_refused_write && is_soon && away.start <= proxied.logged_in && proxied.connected <= back
     };
     let is_cause_of_timeout = |silence: &Range<Duration>| {
-        let has_timed_out = proxied.result == Err(Fault::Code(52)) && proxied.ended - began >= LONG_SILENCE;
+        let has_timed_out = proxied.result == Err(Fault::Disconnected) && proxied.ended - began >= LONG_SILENCE;
         has_timed_out && direct.ended < silence.end && silence.contains(&proxied.ended)
     };
-    if !has_failed && !has_lost_login {
+    if matches!(proxied.result, Err(Fault::Code(BUSY | UNAVAILABLE))) {
+        // No server of these sites sends such a result, so the proxy has made it up.
+        Verdict::Harmed
+    } else if !has_failed && !has_lost_login {
         Verdict::NoWorse
     } else if events.unproven.iter().any(|unproven| is_excused(unproven, Duration::ZERO)) {
         Verdict::FirstWriteAfterStart
@@ -108,7 +113,7 @@ pub(super) fn judge(round: &Round, events: &Events, has_checks: bool) -> Verdict
 }
 
 fn is_refusal(round: &Round) -> bool {
-    matches!(round.proxied.result, Err(Fault::Code(code)) if code != 52)
+    matches!(round.proxied.result, Err(Fault::Code(_)))
 }
 
 /// The requests in the logs of all servers while no client works.

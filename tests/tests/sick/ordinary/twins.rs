@@ -1,5 +1,6 @@
 //! Pairs of clients that do the same work at the same moment: one directly, and one through the proxy.
 
+use std::io::ErrorKind;
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::{self, sleep};
@@ -12,6 +13,10 @@ use bindproxy_tests::wait::Stopwatch;
 
 use crate::clients::PAGED_RESULTS;
 use crate::server::{PERSONS, RIGHT};
+
+/// The proxy disconnects a refused writer between two requests. A request that ends within this time has crossed with
+/// that disconnection.
+const CROSSING: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Habit {
@@ -37,6 +42,7 @@ impl Habit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
     Code(u32),
+    /// The connection was refused, or ended without an answer.
     Disconnected,
 }
 
@@ -121,12 +127,14 @@ impl Twins {
 }
 
 impl Client {
-    /// Like a connection pool, it repeats its work once on a new connection if the old one has ended.
+    /// Like a connection pool, it logs in again if its connection has ended while it was idle. It does not repeat a
+    /// request that got no answer, because that would hide the failure.
     fn work(&mut self, habit: Habit, clock: &Stopwatch) -> Outcome {
         let (was_connected, had_failed) = (self.connection.is_some(), self.failures > 0);
-        let (mut result, mut new_login) =
-            (if was_connected { self.request(habit) } else { Err(Fault::Disconnected) }, None);
-        if result == Err(Fault::Disconnected) {
+        let (idle, sent) = (self.check_idle_connection(), clock.elapsed());
+        let (mut result, mut new_login) = (idle.and_then(|()| self.request(habit)), None);
+        let has_crossed = had_failed && clock.elapsed() - sent < CROSSING;
+        if result == Err(Fault::Disconnected) && (idle.is_err() || has_crossed) {
             let began = clock.elapsed();
             result = self.log_in();
             (self.login, self.failures) = (began..clock.elapsed(), 0);
@@ -139,6 +147,18 @@ impl Client {
         self.failures += u32::from(result.is_err());
         let Range { start: connected, end: logged_in } = self.login;
         Outcome { result, ended: clock.elapsed(), new_login, had_failed, connected, logged_in, failures: self.failures }
+    }
+
+    /// Fails if there is no connection, or if it has ended since the last request.
+    fn check_idle_connection(&mut self) -> Result<(), Fault> {
+        let connection = self.connection.as_mut().ok_or(Fault::Disconnected)?;
+        connection.set_patience(Duration::from_millis(1));
+        match connection.try_frame() {
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => Ok(()),
+            // Like Postfix, it takes a notice of disconnection for the answer to its next request.
+            Ok(Some(notice)) => Err(Fault::Code(notice.code())),
+            Ok(None) | Err(_) => Err(Fault::Disconnected),
+        }
     }
 
     fn log_in(&mut self) -> Result<(), Fault> {
