@@ -5,7 +5,7 @@ use bindproxy::codec::code::{BUSY, UNAVAILABLE};
 use super::difference::Difference;
 use super::outcome::{Answer, Outcome, State};
 use super::step::{Kind, Request, Step};
-use super::work::{Reader, Work};
+use super::work::Work;
 use crate::ldap::Frame;
 
 /// A step with a difference.
@@ -16,9 +16,18 @@ pub struct Case<'a> {
     pub shares: bool,
     /// Whether the directory knows the proxy by a certificate.
     pub own_identity: bool,
+    /// The limits of shared connections that the proxy has reported in this round.
+    pub limits: SharingLimits,
     pub step: &'a Step,
     pub direct: &'a Outcome,
     pub proxied: &'a Outcome,
+}
+
+/// Counts the clients that the proxy has disconnected at a limit of shared connections. It does not tell them why.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SharingLimits {
+    pub refused_requests: f64,
+    pub backlogs: f64,
 }
 
 impl Case<'_> {
@@ -47,8 +56,16 @@ impl Case<'_> {
         }
     }
 
-    fn proxy_said(&self, text: &str) -> bool {
-        self.proxied.results().any(|result| result.diagnostic().contains(text))
+    /// Whether the difference is only that the proxy has closed the connection before it had sent everything.
+    fn is_cut_short(&self, difference: &Difference) -> bool {
+        self.proxied.state == State::Closed
+            && match difference {
+                Difference::Answers(_, _, [direct, proxied]) | Difference::Others([direct, proxied]) => {
+                    direct.starts_with(proxied)
+                }
+                Difference::State(_) => true,
+                Difference::Identity(_) => false,
+            }
     }
 
     fn works(&self) -> &[Work] {
@@ -118,15 +135,6 @@ pub const ALLOWED: &[Allowed] = &[
                     }
                     Difference::Others(_) | Difference::State(_) => false,
                 }
-        },
-    },
-    Allowed {
-        heading: "The directory closes the connection instead of answering a bind",
-        applies: Applies::Always,
-        explains: |case, _| {
-            let answers = || case.proxied.answers.iter().flat_map(|answer| &answer.frames);
-            case.direct.state == State::Closed
-                && answers().any(|answer| answer.is_final() && answer.code() == 52 && answer.op() == 0x61)
         },
     },
     // The generated steps have no request outstanding at an outage, and an idle client is closed as it is directly.
@@ -202,20 +210,18 @@ pub const ALLOWED: &[Allowed] = &[
     Allowed {
         heading: "Limits of shared connections",
         applies: Applies::WhileSharing,
-        explains: |case, _| {
+        explains: |case, difference| {
             let unknown = |answer: &Answer| answer.sent.request == Some(Request::Unknown);
             (case.proxied.answers.iter().any(unknown) || case.works().iter().any(|work| work.needs_own_connection()))
-                && case.proxy_said("needs a connection of its own")
+                && case.limits.refused_requests > 0.0
+                && case.is_cut_short(difference)
         },
     },
     Allowed {
         heading: "Limits of shared connections",
         applies: Applies::WhileSharing,
-        explains: |case, _| match case.works() {
-            // An error cannot be sent in the middle of an entry, so the connection just closes.
-            [Work::Photos(Reader::Stalling)] => case.proxied.state == State::Closed,
-            [Work::Photos(_)] => case.proxy_said("maxBacklogBytes"),
-            _ => false,
+        explains: |case, difference| {
+            matches!(case.works(), [Work::Photos(_)]) && case.limits.backlogs > 0.0 && case.is_cut_short(difference)
         },
     },
 ];
@@ -241,7 +247,8 @@ mod tests {
     fn with_default_settings_no_row_can_allow_a_disconnection() {
         let (open, closed) = (Outcome::default(), Outcome::closed());
         let (kind, step) = (Kind::OpenLdap, &Step::Idle);
-        let case = Case { kind, shares: false, own_identity: false, step, direct: &open, proxied: &closed };
+        let limits = SharingLimits::default();
+        let case = Case { kind, shares: false, own_identity: false, limits, step, direct: &open, proxied: &closed };
         let table = [Applies::Always, Applies::WhileSharing, Applies::WithOwnIdentity].map(|applies| Allowed {
             heading: "anything",
             applies,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use super::allowed::{ALLOWED, Case};
+use super::allowed::{ALLOWED, Case, SharingLimits};
 use super::client::{ANSWER_PATIENCE, Client, Side};
 use super::difference::differences;
 use super::directory::{Directory, Server};
@@ -14,7 +14,7 @@ use super::script::{LONERS, POOL, Round, Script};
 use super::step::{Login, Request, Step, USERS};
 use super::wire::Accounts;
 use crate::proxy::{Configuration, Proxy};
-use crate::wait::{PATIENCE, Stopwatch};
+use crate::wait::{self, PATIENCE, Stopwatch};
 
 /// Covers the suffixes of all directories.
 const EVERY_SEARCH: &str = "rules: [{name: a, base: dc=org}, {name: b, base: dc=test}, {name: c, base: dc=example}]";
@@ -71,6 +71,7 @@ impl<'a> Fixture<'a> {
             let client = |client| Client::new(side, (client >= LONERS).then_some(Login::POOL), name(client));
             (0..LONERS + POOL).map(client).collect::<Vec<_>>()
         });
+        let mut totals = SharingLimits::default();
         for (number, round) in script.rounds.iter().enumerate() {
             let everybody = |step| vec![step; LONERS + POOL];
             let (steps, outcomes) = match (round, &mut self.server) {
@@ -85,6 +86,7 @@ impl<'a> Fixture<'a> {
                     directory.stop();
                     let outcomes = play_steps(&mut clients, &everybody(Step::Outage));
                     directory.start_again();
+                    wait::until_true("the proxy's port", PATIENCE, || proxy.endpoint().try_connect().is_ok());
                     clients[0].iter_mut().for_each(Client::reconnect);
                     // After a restart, the directory numbers its connections from the beginning.
                     log = Log::from_now(&**directory, script.secure);
@@ -94,7 +96,8 @@ impl<'a> Fixture<'a> {
             };
             log.iter_mut().for_each(Log::look_at_ports);
             let failure = |difference| Failure { round: number, difference: format!("round {number}, {difference}") };
-            if self.judge(script, &steps, outcomes, &mut clients, tally).map_err(failure)?.is_break() {
+            let limits = if script.sharing.is_on() { limits_since(&mut totals, &proxy) } else { totals };
+            if self.judge(script, &steps, outcomes, limits, &mut clients, tally).map_err(failure)?.is_break() {
                 break;
             }
         }
@@ -132,6 +135,7 @@ impl<'a> Fixture<'a> {
         script: &Script,
         steps: &[Step],
         [direct, proxied]: [Vec<Outcome>; 2],
+        limits: SharingLimits,
         clients: &mut [Vec<Client>; 2],
         tally: &mut Tally,
     ) -> Result<ControlFlow<()>, String> {
@@ -140,7 +144,7 @@ impl<'a> Fixture<'a> {
         let own_identity = script.secure && directory.upstream().identity.is_some();
         for (client, (direct, proxied)) in direct.iter().zip(proxied).enumerate() {
             let (step, proxied) = (&steps[client], &proxied.replacing(STEMS[1], STEMS[0]));
-            let case = Case { kind, shares, own_identity, step, direct, proxied };
+            let case = Case { kind, shares, own_identity, limits, step, direct, proxied };
             let mut reason = None;
             for difference in differences(direct, proxied) {
                 let allowed = case.allowed_by(ALLOWED, &difference);
@@ -169,6 +173,18 @@ fn start_proxy(directory: &dyn Directory, script: &Script) -> Proxy {
         .section("limits", &format!("handshakeTimeoutSeconds: {patience}"))
         .argument(&format!("--workers={}", script.workers));
     if script.caches { configuration.section("searchCache", EVERY_SEARCH) } else { configuration }.start()
+}
+
+/// Returns how much the proxy's counters have grown beyond `totals`, and updates those.
+fn limits_since(totals: &mut SharingLimits, proxy: &Proxy) -> SharingLimits {
+    let growth = |total: &mut f64, name| {
+        let now = proxy.metric(name, &[]);
+        now - std::mem::replace(total, now)
+    };
+    SharingLimits {
+        refused_requests: growth(&mut totals.refused_requests, "bindproxy_shared_refused_total"),
+        backlogs: growth(&mut totals.backlogs, "bindproxy_shared_backlog_closed_total"),
+    }
 }
 
 /// Returns one more client for each identity, so that the loners share a connection from their first request on.

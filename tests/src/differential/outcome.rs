@@ -2,8 +2,6 @@
 
 use std::io::ErrorKind;
 
-use bindproxy::codec::element;
-
 use super::wire::{Answered, Sent};
 use crate::ldap::{Connection, Frame};
 
@@ -57,12 +55,6 @@ impl Outcome {
 
     pub fn closed() -> Self {
         Self { state: State::Closed, ..Self::default() }
-    }
-
-    /// The last message of each answer, and the messages that answer nothing.
-    pub fn results(&self) -> impl Iterator<Item = &Frame> {
-        let last = self.answers.iter().filter_map(|answer| answer.frames.last());
-        last.chain(&self.others).filter(|frame| frame.is_final() && frame.op() != element::SEQUENCE)
     }
 
     /// The same with every `from` replaced by `to`.
