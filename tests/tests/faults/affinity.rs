@@ -8,8 +8,11 @@ use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request;
 use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::fixture::{ALICE, ALICE_PASSWORD, PEOPLE, assert_closed_silently, directory, endpoint, received};
+use crate::fixture::{
+    ALICE, ALICE_PASSWORD, PEOPLE, assert_unanswered, directory, endpoint, login_at_open_port, received,
+};
 
 fn configuration(directories: &[RunningDirectory; 2], max_connections: u32, connect_seconds: u32) -> Configuration {
     let policy = format!(
@@ -45,7 +48,7 @@ fn a_bind_waits_for_its_own_server() {
         received(full, ALICE, 2);
         assert_eq!(login(&front, others[0], "second"), 49);
         proxy.reconfigure(&configuration(&directories, 1, 1));
-        assert_eq!(login(&front, neighbours[0], "second"), 51);
+        assert_eq!(login_at_open_port(&proxy, neighbours[0], "second"), None);
         proxy.reconfigure(&configuration(&directories, 1, 60));
         hold.release();
         assert_eq!(slow.join().unwrap(), 0);
@@ -57,7 +60,7 @@ fn a_bind_waits_for_its_own_server() {
 
 /// The client would come back to the same server, so room at the other one does not help it.
 #[test]
-fn a_client_without_a_connection_is_sent_to_bind_again_when_its_own_server_has_room() {
+fn the_log_reports_room_for_a_client_without_a_connection_only_when_its_own_server_has_some() {
     let (_directories, proxy) = fixture(4);
     let bound = || {
         let mut connection = proxy.endpoint().connect();
@@ -65,11 +68,13 @@ fn a_client_without_a_connection_is_sent_to_bind_again_when_its_own_server_has_r
         connection
     };
     let stay: Vec<Connection> = (0..3).map(|_| bound()).collect();
-    let mut client = bound();
+    let (mut early, mut late) = (bound(), bound());
     let who = request::extended(request::WHO_AM_I, None);
-    assert_eq!([client.ask(&who).code(), client.ask(&who).code()], [51, 51]);
+    let wait_for_cause = |cause: &str| wait::until_true(cause, PATIENCE, || proxy.log().contains(cause));
+    assert_unanswered(&mut early, &who);
+    wait_for_cause("a client was disconnected: clients that stay connected hold all connections");
     drop(stay);
     proxy.wait_for_gauge("bindproxy_upstream_connections", &[("state", "busy")], 0.0);
-    assert_eq!(client.ask(&who).code(), 51);
-    assert_closed_silently(&mut client);
+    assert_unanswered(&mut late, &who);
+    wait_for_cause("a client was disconnected: it logged in while no connection to the directory was available");
 }

@@ -13,7 +13,8 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 use crate::fixture::{
-    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, PEOPLE, assert_closed_silently, fixture_with, received, two,
+    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, PEOPLE, assert_closed_silently, assert_unanswered, fixture_with,
+    received, two,
 };
 
 /// 48 connections for clients that stay, 16 for binds. Without sharing, the clients of one account stand for those of
@@ -22,8 +23,7 @@ const SMALL: &str =
     "maxConnections: 64, connectTimeoutSeconds: 60, sharing: {mode: Off}, healthCheck: {enabled: false}";
 const HELD: usize = 48;
 const BUSY: [(&str, &str); 1] = [("state", "busy")];
-const CAUSE: &str =
-    "every connection to directory is held by clients that stay connected; raise upstreamPolicy.maxConnections";
+const CAUSE: &str = "a client was disconnected: clients that stay connected hold all connections to the directory";
 
 /// Clients that bind as alice and stay.
 fn bound(front: &Endpoint, count: usize) -> Vec<Connection> {
@@ -53,27 +53,23 @@ fn every_login_works_while_200_bound_clients_stay() {
     assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
 
     let who = request::extended(request::WHO_AM_I, None);
-    let answers: Vec<_> = clients.iter_mut().map(|client| client.ask(&who)).collect();
-    let served = answers.iter().filter(|answer| answer.code() == 0);
-    assert!(served.clone().all(|answer| answer.extended_value() == Some(format!("dn:{ALICE}").as_bytes())));
-    assert_eq!(served.count(), HELD);
-    for refused in answers.iter().filter(|answer| answer.code() != 0) {
-        assert_eq!((refused.code(), refused.diagnostic().as_str()), (51, CAUSE));
-    }
+    let mut last = clients.pop().unwrap();
+    let answers: Vec<_> = clients.iter_mut().flat_map(|client| client.try_call(&who)).collect();
+    assert!(answers.iter().all(|answer| answer.extended_value() == Some(format!("dn:{ALICE}").as_bytes())));
+    assert_eq!(answers.len(), HELD, "the others are closed without a message");
+    wait::until_true("the cause in the log", PATIENCE, || proxy.log().contains(CAUSE));
     assert!(is_exhausted(&proxy));
     assert_eq!(proxy.metric("bindproxy_upstream_exhausted", &[("upstream", "directory")]), 1.0);
     assert_eq!(proxy.log().matches("every connection to directory is held by clients that stay").count(), 1);
 
-    // There is room again: who was refused is sent to bind again, and stays.
+    // There is room again: a client without a connection must bind again, and can then stay.
     clients.drain(..HELD);
     wait::until_true("the connections to come back", PATIENCE, || !is_exhausted(&proxy));
-    let refused = &mut clients[0];
-    assert_eq!(refused.ask(&who).code(), 51);
-    assert_closed_silently(refused);
+    assert_unanswered(&mut last, &who);
     assert_eq!(bound(&proxy.endpoint(), 1)[0].who_am_i(), format!("dn:{ALICE}"));
 }
 
-/// A client that was refused an operation can still log in as somebody else, and is nobody after a failed bind.
+/// A client that could not keep its connection can still log in again, and is anonymous after a failed bind.
 #[test]
 fn a_client_without_a_connection_binds_again() {
     let (_directory, proxy) = fixture_with(|c| {
@@ -82,7 +78,7 @@ fn a_client_without_a_connection_binds_again() {
     let stays = bound(&proxy.endpoint(), 3);
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.bind(BOB, BOB_PASSWORD), 0);
-    assert_eq!(client.ask(&request::extended(request::WHO_AM_I, None)).code(), 51);
+    proxy.wait_for_gauge("bindproxy_upstream_connections", &BUSY, 3.0);
     drop(stays);
     wait::until_true("the connection to come back", PATIENCE, || !is_exhausted(&proxy));
     assert_eq!(client.bind(BOB, BOB_PASSWORD), 0);
@@ -158,7 +154,7 @@ fn a_second_server_takes_logins_while_binds_fill_the_first() {
     assert_eq!((first.binds(BOB), second.binds(BOB)), (0, 1));
 }
 
-/// If it waited for those binds, it would block a reserved connection, and in a storm the logins behind it would get 51.
+/// If it waited for those binds, it would block a reserved connection, and in a storm the logins behind it would fail.
 #[test]
 fn a_login_keeps_its_connection_while_unanswered_binds_have_all_others() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", &format!("{PATIENT}, maxConnections: 4")));
@@ -183,9 +179,9 @@ mod slow {
     fn half_done_logins(proxy: &Proxy, first_step: &[u8], answer: u32, user: &str, password: &str) {
         let watch = Stopwatch::start();
         let mut silent: Vec<Connection> = (0..64).map(|_| proxy.endpoint().connect()).collect();
-        let begun: Vec<u32> = silent.iter_mut().map(|client| client.ask(first_step).code()).collect();
-        assert_eq!(begun.iter().filter(|&&code| code == answer).count(), HELD, "{begun:?}");
-        assert_eq!(begun.iter().filter(|&&code| code == 51).count(), 64 - HELD, "{begun:?}");
+        let begun: Vec<_> = silent.iter_mut().map(|client| client.try_code(first_step)).collect();
+        assert_eq!(begun.iter().filter(|&&code| code == Some(answer)).count(), HELD, "{begun:?}");
+        assert_eq!(begun.iter().filter(|code| code.is_none()).count(), 64 - HELD, "{begun:?}");
         assert_eq!(login(&proxy.endpoint(), user, password), 0);
         let busy = proxy.metric("bindproxy_upstream_connections", &BUSY);
         assert!(busy >= HELD as f64, "the login waited for the end of an exchange: {busy} are left");

@@ -6,7 +6,7 @@ use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::request;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::fixture::{ALICE, ALICE_PASSWORD, assert_notice, fixture_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, fixture_with};
 
 const OPEN_FILES: u32 = 256;
 
@@ -26,12 +26,8 @@ fn at_the_limit_of_open_files_only_new_clients_are_refused() {
     for client in &mut crowd {
         let _closed_already = client.try_send(&bind);
         match client.try_frame() {
-            Ok(Some(frame)) if frame.message_id() == 0 => {
-                assert_notice(&frame, 51);
-                turned_away += 1;
-            }
             Ok(Some(frame)) => {
-                assert_eq!(frame.code(), 0, "{frame:?}");
+                assert_eq!((frame.message_id(), frame.code()), (1, 0), "{frame:?}");
                 served += 1;
             }
             Ok(None) | Err(_) => turned_away += 1,

@@ -94,8 +94,7 @@ fn ends_at_its_deadline() {
     received(&directory, ALICE, 1);
     proxy.terminate();
     assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
-    let frames = binding.frames_to_end();
-    assert!(frames.iter().all(|frame| frame.code() == 52), "{frames:?}");
+    assert_closed_silently(&mut binding);
 }
 
 /// A second proxy can take the ports over at once.

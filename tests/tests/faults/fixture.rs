@@ -68,6 +68,14 @@ pub(crate) fn announce(directory: &RunningDirectory, announcement: Announcement)
     endpoint(directory).connect().who_am_i();
 }
 
+/// Makes the directory refuse connections, and closes those that it has.
+pub(crate) fn fail(directory: &RunningDirectory) {
+    block_on(directory.refuse_connections());
+    block_on(directory.drop_connections());
+    // A child process that another test starts has a copy of the listening socket for a moment.
+    wait::until_true("the port to close", PATIENCE, || endpoint(directory).try_connect().is_err());
+}
+
 /// Runs one of the directory's commands to its end.
 pub(crate) fn block_on<T>(command: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
@@ -77,6 +85,18 @@ pub(crate) fn block_on<T>(command: impl Future<Output = T>) -> T {
 /// Waits until the directory has received `count` binds with this name.
 pub(crate) fn received(directory: &RunningDirectory, name: &str, count: u64) {
     wait::until_true("the directory to receive the bind", PATIENCE, || directory.binds(name) >= count);
+}
+
+/// Binds on a new connection, and returns `None` if the proxy closes it without a message. The port must be open.
+pub(crate) fn login_at_open_port(proxy: &Proxy, name: &str, password: &str) -> Option<u32> {
+    proxy.endpoint().connect().try_bind(name, password)
+}
+
+/// Sends the operation, and asserts that the connection ends without any message.
+#[track_caller]
+pub(crate) fn assert_unanswered(connection: &mut Connection, operation: &[u8]) {
+    let frames = connection.try_call(operation);
+    assert!(frames.is_empty(), "{frames:?}");
 }
 
 /// Asserts that the connection ends without a further message, which a client would take for its next answer.

@@ -5,7 +5,9 @@ use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request;
 use bindproxy_tests::stale_device::login;
 
-use crate::fixture::{ALICE, ALICE_PASSWORD, PATIENT, announce, assert_closed_silently, fixture, fixture_with};
+use crate::fixture::{
+    ALICE, ALICE_PASSWORD, PATIENT, announce, assert_closed_silently, fixture, fixture_with, login_at_open_port,
+};
 
 const IDLE: [(&str, &str); 2] = [("upstream", "directory"), ("state", "idle")];
 const CLOSINGS: [Announcement; 2] = [Announcement::Close, Announcement::Notice(52)];
@@ -49,18 +51,18 @@ fn a_close_just_before_a_bind_is_written_costs_no_login() {
     }
 }
 
-/// A bind that crossed the close is 52 and is not repeated.
+/// A bind that crossed the close gets no answer and is not repeated.
 #[test]
-fn a_close_just_after_a_bind_is_written_gives_unavailable_and_no_retry() {
+fn a_close_just_after_a_bind_is_written_closes_the_client_and_causes_no_retry() {
     let (directory, proxy) = quiet_fixture();
     leave_an_idle_connection(&proxy);
     directory.script(|script| {
         script.times(1, Match::bind(), Behaviour::Close { evaluated: false });
     });
-    assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 52);
-    assert_eq!((directory.binds(ALICE), directory.connections()), (2, 1));
+    assert_eq!(login_at_open_port(&proxy, ALICE, ALICE_PASSWORD), None);
+    assert_eq!(directory.binds(ALICE), 2);
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
-    assert_eq!((directory.binds(ALICE), directory.connections()), (3, 2));
+    assert_eq!(directory.binds(ALICE), 3);
 }
 
 #[test]
@@ -73,10 +75,8 @@ fn an_idle_bound_client_is_closed_without_a_notice() {
         assert_eq!(anonymous.who_am_i(), "");
         announce(&directory, announcement);
         assert_closed_silently(&mut bound);
-        // An operation that crosses the end of the connection is answered 52, the next one is served.
-        let who = request::extended(request::WHO_AM_I, None);
-        let first = anonymous.ask(&who).code();
-        assert!([0, 52].contains(&first), "{first}");
-        assert_eq!(anonymous.ask(&who).code(), 0);
+        // An operation that crossed the end of the connection would close the client.
+        proxy.wait_for_gauge("bindproxy_upstream_connections", &[], 0.0);
+        assert_eq!(anonymous.who_am_i(), "");
     }
 }

@@ -7,6 +7,7 @@ mod abandoned;
 mod admin_port;
 mod affinity;
 mod clients_that_stay;
+mod closed_port;
 mod descriptors;
 mod drain;
 mod fixture;

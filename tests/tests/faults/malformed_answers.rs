@@ -8,7 +8,9 @@ use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, HASTY, directory, endpoint, fixture, fixture_with, in_front_of};
+use crate::fixture::{
+    ALICE, ALICE_PASSWORD, BOB, HASTY, assert_unanswered, directory, endpoint, fixture, fixture_with, in_front_of,
+};
 
 fn search(dn: &str) -> Vec<u8> {
     request::search(dn, Scope::Base, &request::present("objectClass"), &["uid"], 0)
@@ -113,17 +115,15 @@ fn answers_with_lengths_in_long_form_are_understood() {
     assert_eq!(frames[0].values("uid"), [b"bob"]);
 }
 
-/// Garbage in the middle of a search ends it with 52 for whoever is anonymous.
 #[test]
-fn garbage_in_answer_to_a_search_fails_only_that_search() {
+fn garbage_in_answer_to_a_search_closes_only_that_client() {
     let (directory, proxy) = fixture();
     directory.script(|script| {
         script.times(1, Match::search().named(ALICE), Behaviour::Garbage(b"\x04junk".to_vec()));
     });
-    let mut client = proxy.endpoint().connect();
-    let frames = client.call(&search(ALICE));
-    assert_eq!((frames.len(), frames[0].code()), (1, 52), "{frames:?}");
-    assert_eq!(client.call(&search(ALICE)).len(), 2, "the next one is served");
+    let [mut client, mut other] = [(); 2].map(|()| proxy.endpoint().connect());
+    assert_unanswered(&mut client, &search(ALICE));
+    assert_eq!(other.call(&search(ALICE)).len(), 2, "the next one is served");
 }
 
 /// A search has the directory's own limits, not `requestTimeoutSeconds`.

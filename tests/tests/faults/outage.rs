@@ -1,43 +1,39 @@
-//! During an outage of the directory, clients get unavailable (52) and never invalidCredentials (49), except that the
-//! negative cache still answers. A bind fails over only if it has not been written yet.
+//! During an outage of the directory, clients see a closed connection and never invalidCredentials (49), except that
+//! the negative cache still answers. A bind fails over only if it has not been written yet.
 
 use bindproxy::codec::op;
-use bindproxy_directory::{Behaviour, Match, OnAccept, RunningDirectory};
+use bindproxy_directory::{Behaviour, Match, OnAccept};
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::ports;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::scratch::Scratch;
-use bindproxy_tests::stale_device::{hammer_expecting, login};
+use bindproxy_tests::stale_device::{hammer_expecting, login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::fixture::{
-    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, block_on, endpoint, fixture, fixture_with, two,
+    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, assert_closed_silently, assert_unanswered, block_on, endpoint,
+    fail, fixture, fixture_with, login_at_open_port, two,
 };
-
-fn fail(directory: &RunningDirectory) {
-    block_on(directory.refuse_connections());
-    block_on(directory.drop_connections());
-    // A child process that another test starts has a copy of the listening socket for a moment.
-    wait::until_true("the port to close", PATIENCE, || endpoint(directory).try_connect().is_err());
-}
 
 #[test]
 fn remembered_failures_are_answered_while_every_directory_is_down() {
     let (directory, proxy) = fixture();
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
+    let mut clients = [(); 3].map(|()| proxy.endpoint().connect());
+    clients.iter_mut().for_each(|client| assert_eq!(client.bind(ALICE, "stale"), 49));
+    let [mut device, mut guesser, mut searcher] = clients;
     fail(&directory);
-    hammer_expecting(49, &proxy.endpoint(), ALICE, "stale");
-    assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 52);
-    assert_eq!(login(&proxy.endpoint(), ALICE, "another"), 52);
-    let search = request::search("", Scope::Base, &request::present("objectClass"), &[], 0);
-    let answer = proxy.endpoint().connect().call(&search);
-    assert_eq!((answer.len(), answer[0].code()), (1, 52), "{answer:?}");
+    assert_eq!(try_login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), None);
+    wait::until_true("the proxy's port to close", PATIENCE, || proxy.endpoint().try_connect().is_err());
+    (0..20).for_each(|_| assert_eq!(device.bind(ALICE, "stale"), 49));
+    assert_eq!(guesser.try_bind(ALICE, "another"), None);
+    assert_unanswered(&mut searcher, &request::search("", Scope::Base, &request::present("objectClass"), &[], 0));
     assert_eq!(proxy.get("/readyz").map(|(status, _)| status), Some(200), "readiness is the proxy's own");
 
     block_on(directory.accept_connections()).expect("listen again");
     wait::until_true("the directory to be used again", PATIENCE, || {
-        login(&proxy.endpoint(), ALICE, ALICE_PASSWORD) == 0
+        try_login(&proxy.endpoint(), ALICE, ALICE_PASSWORD) == Some(0)
     });
     assert_eq!(directory.failures(ALICE), 1);
 }
@@ -81,8 +77,8 @@ fn a_server_that_breaks_new_connections_causes_no_refusal_and_no_repeated_bind()
             two("connectTimeoutSeconds: 2, requestTimeoutSeconds: 1, healthCheck: {enabled: false}");
         first.script(|script| script.on_accept = on_accept.clone());
         for attempt in 1..=3 {
-            let code = login(&proxy.endpoint(), ALICE, ALICE_PASSWORD);
-            assert!([0, 52].contains(&code), "{on_accept:?}: {code}");
+            let code = login_at_open_port(&proxy, ALICE, ALICE_PASSWORD);
+            assert!([Some(0), None].contains(&code), "{on_accept:?}: {code:?}");
             assert!(first.binds(ALICE) + second.binds(ALICE) <= attempt, "{on_accept:?}");
         }
     }
@@ -106,30 +102,41 @@ fn a_failed_tls_handshake_fails_over() {
     }
 }
 
-#[test]
-fn without_any_server_every_operation_gets_unavailable() {
-    let nowhere = Endpoint::tcp(ports::free_address());
-    let proxy = Configuration::default()
-        .upstream("first", &nowhere, "")
+fn without_any_server() -> Configuration {
+    Configuration::default()
+        .upstream("first", &Endpoint::tcp(ports::free_address()), "")
         .upstream("second", &Endpoint::tcp(ports::free_address()), "")
         .upstream("third", &Endpoint::unix("/nonexistent/ldapi".as_ref()), "")
-        .section("upstreamPolicy", PATIENT)
-        .start();
-    for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
+}
+
+#[test]
+fn without_any_server_the_proxy_starts_and_closes_every_port() {
+    let proxy = without_any_server().start();
+    let fronts = [proxy.endpoint(), proxy.ldaps(), proxy.unix()];
+    assert_eq!(fronts.each_ref().map(|front| try_login(front, ALICE, ALICE_PASSWORD)), [None; 3]);
+    wait::until_true("the ports to close", PATIENCE, || fronts.iter().all(|front| front.try_connect().is_err()));
+    assert_eq!(proxy.get("/readyz").map(|(status, _)| status), Some(200));
+}
+
+#[test]
+fn with_when_down_answer_binds_get_unavailable_and_other_requests_close_the_connection() {
+    let closing = Endpoint::tcp(ports::free_address());
+    let listener = format!("name: closing, address: '{}'", closing.socket_address());
+    let proxy = without_any_server().answering_when_down().listener(&listener).start();
+    wait::until_true("the port with the default to close", PATIENCE, || closing.try_connect().is_err());
+    for (front, operation) in [
+        (proxy.endpoint(), request::search("", Scope::Base, &request::present("objectClass"), &[], 0)),
+        (proxy.ldaps(), request::compare(ALICE, "uid", "alice")),
+        (proxy.unix(), request::extended(request::WHO_AM_I, None)),
+    ] {
         let mut client = front.connect();
-        assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 52);
-        assert_eq!(client.bind("", ""), 52);
-        let answer = client.ask(&request::compare(ALICE, "uid", "alice"));
-        assert_eq!((answer.op(), answer.code()), (0x6F, 52), "{answer:?}");
-        let answer = client.ask(&request::extended(request::WHO_AM_I, None));
-        assert_eq!((answer.op(), answer.code()), (0x78, 52), "{answer:?}");
+        assert_eq!([client.bind(ALICE, ALICE_PASSWORD), client.bind("", "")], [52, 52]);
+        assert_unanswered(&mut client, &operation);
     }
 }
 
-/// The connection to the directory dies under a client that is bound: outstanding operations get
-/// 52, then it is closed, because nobody can bind again without the password.
 #[test]
-fn a_bound_client_is_told_when_its_connection_is_lost() {
+fn a_bound_client_is_closed_without_an_answer_when_its_connection_is_lost() {
     let (directory, proxy) = fixture();
     let mut bound = proxy.endpoint().connect();
     assert_eq!(bound.bind(ALICE, ALICE_PASSWORD), 0);
@@ -140,13 +147,7 @@ fn a_bound_client_is_told_when_its_connection_is_lost() {
     bound.send(&request::message(id, &request::compare(ALICE, "uid", "alice")));
     wait::until_true("the request to arrive", PATIENCE, || directory.log(|log| log.requests(op::COMPARE_REQUEST)) == 1);
     block_on(directory.drop_connections());
-    let frames = bound.frames_to_end();
-    assert_eq!(frames.len(), 1, "{frames:?}");
-    assert_eq!(
-        (frames[0].message_id(), frames[0].op(), frames[0].code()),
-        (id, op::COMPARE_RESPONSE, 52),
-        "{frames:?}"
-    );
+    assert_closed_silently(&mut bound);
 }
 
 /// An anonymous client notices nothing.

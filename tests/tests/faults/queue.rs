@@ -1,5 +1,4 @@
-//! All connections to the directory are in use: the next client waits, and is told busy (51) only
-//! after the deadline.
+//! All connections to the directory are in use: the next client waits, and is closed only after the deadline.
 
 use std::thread;
 use std::time::Duration;
@@ -8,7 +7,7 @@ use bindproxy_tests::request;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, fixture_with, in_front_of};
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, assert_unanswered, fixture_with, in_front_of};
 
 const ONE_CONNECTION: &str = "maxConnections: 1, connectTimeoutSeconds: 60, healthCheck: {enabled: false}";
 
@@ -30,20 +29,36 @@ fn waits_for_a_connection_that_comes_free() {
 }
 
 #[test]
-fn a_queued_client_gets_busy_only_after_the_deadline() {
+fn a_queued_client_is_closed_only_after_the_deadline() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     let mut first = proxy.endpoint().connect();
     assert_eq!(first.bind(ALICE, ALICE_PASSWORD), 0);
     proxy.reconfigure(&in_front_of(&directory, &ONE_CONNECTION.replace("60", "1")));
-    let mut second = proxy.endpoint().connect();
-    for operation in [request::bind(BOB, BOB_PASSWORD), request::compare(BOB, "uid", "bob")] {
+    let mut clients = [(); 2].map(|()| proxy.endpoint().connect());
+    // Otherwise the minimum age of a connection would explain the wait.
+    thread::sleep(Duration::from_secs(1));
+    let operations = [request::bind(BOB, BOB_PASSWORD), request::compare(BOB, "uid", "bob")];
+    for (client, operation) in clients.iter_mut().zip(&operations) {
         let watch = Stopwatch::start();
-        assert_eq!(second.ask(&operation).code(), 51);
+        assert_unanswered(client, operation);
         assert!(watch.has_reached(Duration::from_secs(1)), "{:?}", watch.elapsed());
     }
     assert_eq!(directory.binds(BOB), 0);
     assert!(proxy.metric("bindproxy_upstream_queue_timeouts_total", &[]) >= 2.0);
     proxy.reconfigure(&in_front_of(&directory, ONE_CONNECTION));
+    first.send(&request::message(2, &request::unbind()));
+    assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
+}
+
+#[test]
+fn with_when_down_answer_a_queued_bind_gets_busy_and_can_be_repeated() {
+    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION).answering_when_down());
+    let mut first = proxy.endpoint().connect();
+    assert_eq!(first.bind(ALICE, ALICE_PASSWORD), 0);
+    proxy.reconfigure(&in_front_of(&directory, &ONE_CONNECTION.replace("60", "1")).answering_when_down());
+    let mut second = proxy.endpoint().connect();
+    assert_eq!((second.bind(BOB, BOB_PASSWORD), directory.binds(BOB)), (51, 0));
+    proxy.reconfigure(&in_front_of(&directory, ONE_CONNECTION).answering_when_down());
     first.send(&request::message(2, &request::unbind()));
     assert_eq!(second.bind(BOB, BOB_PASSWORD), 0);
 }

@@ -74,7 +74,8 @@ fn a_write_whose_connection_is_lost_may_have_happened() {
     let (directory, proxy) = fixture(op::DELETE_REQUEST, Behaviour::Close { evaluated: false });
     let mut client = proxy.endpoint().connect();
     assert!(!is_hit(&mut client, &directory) && is_hit(&mut client, &directory));
-    assert_eq!(client.ask(&request::delete(BOB)).code(), 52);
+    assert_eq!(client.try_code(&request::delete(BOB)), None);
+    let mut client = proxy.endpoint().connect();
     assert!((0..50).all(|_| !is_hit(&mut client, &directory)));
 }
 

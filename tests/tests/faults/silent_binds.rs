@@ -3,7 +3,7 @@
 use bindproxy_directory::Match;
 use bindproxy_tests::stale_device::login;
 
-use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, directory, in_front_of, two};
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, directory, in_front_of, login_at_open_port, two};
 
 /// Several checks are answered during each bind.
 const POLICY: &str =
@@ -13,7 +13,7 @@ const POLICY: &str =
 fn a_server_that_answers_no_binds_is_skipped() {
     let (first, second, proxy) = two(POLICY);
     let _hold = first.hold(Match::bind());
-    assert_eq!([(); 4].map(|()| login(&proxy.endpoint(), ALICE, ALICE_PASSWORD)), [52, 52, 0, 0]);
+    assert_eq!([(); 4].map(|()| login_at_open_port(&proxy, ALICE, ALICE_PASSWORD)), [None, None, Some(0), Some(0)]);
     assert_eq!((first.binds(ALICE), second.binds(ALICE)), (2, 2));
     assert_eq!(proxy.log().matches("binds get no answer").count(), 1);
 }
@@ -23,7 +23,7 @@ fn a_server_that_answers_no_binds_stays_in_use_if_there_is_no_other() {
     let directory = directory();
     let proxy = in_front_of(&directory, POLICY).start();
     let _hold = directory.hold(Match::bind().with_password(ALICE_PASSWORD));
-    assert_eq!([(); 2].map(|()| login(&proxy.endpoint(), ALICE, ALICE_PASSWORD)), [52, 52]);
+    assert_eq!([(); 2].map(|()| login_at_open_port(&proxy, ALICE, ALICE_PASSWORD)), [None; 2]);
     assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
 }
 
@@ -31,7 +31,7 @@ fn a_server_that_answers_no_binds_stays_in_use_if_there_is_no_other() {
 fn people_who_ignore_their_second_factor_move_nobody_else() {
     let (first, second, proxy) = two(POLICY);
     let _holds = [&first, &second].map(|server| server.hold(Match::bind().with_password(ALICE_PASSWORD)));
-    assert_eq!([(); 3].map(|()| login(&proxy.endpoint(), ALICE, ALICE_PASSWORD)), [52; 3]);
+    assert_eq!([(); 3].map(|()| login_at_open_port(&proxy, ALICE, ALICE_PASSWORD)), [None; 3]);
     assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
     assert_eq!([&first, &second].map(|server| (server.binds(ALICE), server.binds(BOB))), [(2, 1), (1, 0)]);
     assert!(!proxy.log().contains("binds get no answer"), "{}", proxy.log());

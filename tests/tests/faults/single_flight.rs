@@ -10,13 +10,15 @@ use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::{hammer_expecting, login};
 
 use crate::fixture::{
-    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, fixture, fixture_with, in_front_of, received,
+    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, fixture, fixture_with, in_front_of, login_at_open_port,
+    received,
 };
 
 const CLIENTS: usize = 16;
 const LOOKUPS: &str = "bindproxy_cache_lookups_total";
 
-/// The answers to [`CLIENTS`] binds as alice. The directory stands still until the proxy has looked at all of them.
+/// The answers to [`CLIENTS`] binds as alice. A client that is closed without a message adds none. The directory stands
+/// still until the proxy has looked at all binds.
 fn together(directory: &RunningDirectory, proxy: &Proxy, password: &str) -> Vec<u32> {
     let before = proxy.metric(LOOKUPS, &[]);
     let standstill = directory.directory();
@@ -24,7 +26,8 @@ fn together(directory: &RunningDirectory, proxy: &Proxy, password: &str) -> Vec<
     clients.iter_mut().for_each(|client| client.send(&request::message(1, &request::bind(ALICE, password))));
     proxy.wait_for_metric(LOOKUPS, &[], before + CLIENTS as f64);
     drop(standstill);
-    let mut codes: Vec<u32> = clients.iter_mut().map(|client| client.frame().code()).collect();
+    let answers = clients.iter_mut().filter_map(|client| client.try_frame().expect("an answer or the end"));
+    let mut codes: Vec<u32> = answers.map(|answer| answer.code()).collect();
     codes.sort_unstable();
     codes
 }
@@ -53,7 +56,7 @@ fn a_fault_of_the_first_does_not_release_all_waiters() {
     directory.script(|script| {
         script.times(1, Match::bind(), Behaviour::Reset { evaluated: false });
     });
-    assert_eq!(together(&directory, &proxy, "stale"), [[49; CLIENTS - 1].as_slice(), &[52]].concat());
+    assert_eq!(together(&directory, &proxy, "stale"), [49; CLIENTS - 1]);
     assert_eq!(directory.binds(ALICE), 2);
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
 }
@@ -65,11 +68,11 @@ fn a_timeout_of_the_first_does_not_release_all_waiters() {
         script.times(1, Match::bind(), Behaviour::Silence { evaluated: false });
     });
     thread::scope(|scope| {
-        let first = scope.spawn(|| login(&proxy.endpoint(), ALICE, "stale"));
+        let first = scope.spawn(|| login_at_open_port(&proxy, ALICE, "stale"));
         received(&directory, ALICE, 1);
         proxy.reconfigure(&in_front_of(&directory, PATIENT));
         assert_eq!(together(&directory, &proxy, "stale"), [49; CLIENTS]);
-        assert_eq!(first.join().expect("the first client"), 52);
+        assert_eq!(first.join().expect("the first client"), None);
     });
     assert_eq!(directory.binds(ALICE), 2);
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);

@@ -7,7 +7,9 @@ use bindproxy_directory::{Behaviour, Match, RunningDirectory};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, directory, in_front_of};
+use crate::fixture::{
+    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, directory, in_front_of, login_at_open_port,
+};
 
 /// Silent before the proxy starts, because the proxy asks about the directory at once and remembers what it finds.
 fn silent_directory() -> RunningDirectory {
@@ -45,7 +47,7 @@ fn with_soft_lockout_no_unknown_password_is_tried_without_the_state() {
     let configuration = in_front_of(&directory, HASTY).section("directory", "");
     let proxy = configuration.section("softLockout", "").section("lockoutPolicy", policy).start();
     for password in ["guess 1", "guess 2"] {
-        assert_eq!(login(&proxy.endpoint(), ALICE, password), 51);
+        assert_eq!(login_at_open_port(&proxy, ALICE, password), None);
     }
     assert_eq!(directory.binds(ALICE), 0);
 }

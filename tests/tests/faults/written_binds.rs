@@ -6,7 +6,9 @@ use bindproxy_directory::{Behaviour, Match, Script};
 use bindproxy_tests::ldap::Security;
 use bindproxy_tests::stale_device::login;
 
-use crate::fixture::{ALICE, ALICE_PASSWORD, HASTY, PATIENT, fixture, fixture_with, in_front_of, received, two};
+use crate::fixture::{
+    ALICE, ALICE_PASSWORD, HASTY, PATIENT, fixture, fixture_with, in_front_of, login_at_open_port, received, two,
+};
 
 fn ways_to_leave_a_bind_unanswered() -> Vec<Behaviour> {
     let mut ways = Vec::new();
@@ -37,7 +39,7 @@ fn a_written_bind_is_not_repeated_at_another_directory() {
         });
         for password in ["wrong", ALICE_PASSWORD] {
             let before = first.binds(ALICE);
-            assert_eq!(login(&proxy.endpoint(), ALICE, password), 52, "{behaviour:?}");
+            assert_eq!(login_at_open_port(&proxy, ALICE, password), None, "{behaviour:?}");
             received(&first, ALICE, before + 1);
             assert_eq!(first.binds(ALICE) - before, 1, "{behaviour:?}");
             assert_eq!(second.binds(ALICE), 0, "{behaviour:?}");
@@ -53,7 +55,7 @@ fn an_unanswered_bind_is_not_remembered() {
         directory.script(|script| {
             script.times(1, Match::bind().with_password("wrong"), behaviour.clone());
         });
-        assert_eq!(login(&proxy.endpoint(), ALICE, "wrong"), 52, "{behaviour:?}");
+        assert_eq!(login_at_open_port(&proxy, ALICE, "wrong"), None, "{behaviour:?}");
         received(&directory, ALICE, 1);
         if policy_for(&behaviour) == HASTY {
             proxy.reconfigure(&in_front_of(&directory, PATIENT));
@@ -66,17 +68,17 @@ fn an_unanswered_bind_is_not_remembered() {
 
 /// The client's connection outlives the fault, anonymous; the bind's late answer never reaches it.
 #[test]
-fn a_bind_that_times_out_leaves_the_client_connected_and_anonymous() {
-    let (directory, proxy) = fixture();
+fn with_when_down_answer_a_bind_that_times_out_leaves_the_client_connected_and_anonymous() {
+    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", PATIENT).answering_when_down());
     for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
         assert!(matches!(front.security, Security::Clear | Security::Ldaps));
         let mut client = front.connect();
         assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);
         directory.script(Script::clear);
         let hold = directory.hold(Match::bind().with_password("late"));
-        proxy.reconfigure(&in_front_of(&directory, HASTY));
+        proxy.reconfigure(&in_front_of(&directory, HASTY).answering_when_down());
         assert_eq!(client.bind(ALICE, "late"), 52);
-        proxy.reconfigure(&in_front_of(&directory, PATIENT));
+        proxy.reconfigure(&in_front_of(&directory, PATIENT).answering_when_down());
         hold.release();
         assert_eq!(client.who_am_i(), "");
         assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);

@@ -1,7 +1,5 @@
 //! An upstream that is the proxy itself, as when a name or a balancer is pointed at the proxy in a migration.
 
-use std::time::Duration;
-
 use bindproxy_tests::forwarder::Forwarder;
 use bindproxy_tests::ldap::{Endpoint, Security};
 use bindproxy_tests::proxy::{Configuration, Proxy};
@@ -10,7 +8,7 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 use serde_json::Value;
 
-use crate::fixture::{ALICE, ALICE_PASSWORD, PEOPLE, directory, endpoint};
+use crate::fixture::{ALICE, ALICE_PASSWORD, PEOPLE, assert_closed_silently, directory, endpoint};
 
 const EVERY_SECOND: &str = "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1}";
 
@@ -24,16 +22,22 @@ fn wait_for_reason(proxy: &Proxy, wanted: &str) {
     wait::until_true(wanted, PATIENCE, || reason(proxy) == wanted);
 }
 
-/// Asserts that only the health check, once a second, connects to the balancer, although clients keep sending requests.
+/// Asserts that only the health check and the probe, together three times a second, connect to the balancer, although
+/// clients keep sending requests.
 fn assert_no_connection_storm(balancer: &Forwarder, front: &Endpoint) {
     let (watch, before) = (Stopwatch::start(), balancer.connections());
     let search = request::search(PEOPLE, Scope::Base, &request::present("objectClass"), &[], 0);
-    wait::until_true("four more checks", PATIENCE, || {
-        assert_eq!(front.connect().call(&search).last().map(|done| done.code()), Some(52));
-        assert_eq!(login(front, ALICE, ALICE_PASSWORD), 52);
-        balancer.connections() >= before + 4
-    });
-    assert!(watch.elapsed() > Duration::from_secs(2), "4 connections in {:?}", watch.elapsed());
+    let operations = [search, request::bind(ALICE, ALICE_PASSWORD)];
+    for _ in 0..3 {
+        // The proxy keeps each client for a second, so the requests must overlap.
+        let mut clients = [(); 20].map(|()| front.connect());
+        for (client, operation) in clients.iter_mut().zip(operations.iter().cycle()) {
+            client.send(&request::message(1, operation));
+        }
+        clients.iter_mut().for_each(assert_closed_silently);
+    }
+    let (connections, elapsed) = (balancer.connections() - before, watch.elapsed());
+    assert!(connections as f64 <= 3.0 * (elapsed.as_secs_f64() + 1.0), "{connections} connections in {elapsed:?}");
 }
 
 #[test]

@@ -1,0 +1,163 @@
+//! The port closes only while no server can be reached, and other failures close only the clients that they affect.
+
+use std::io::ErrorKind;
+use std::net::TcpListener;
+use std::thread;
+use std::time::Duration;
+
+use bindproxy_directory::script::ScriptedResult;
+use bindproxy_directory::{Behaviour, Match};
+use bindproxy_tests::crowd;
+use bindproxy_tests::ldap::Connection;
+use bindproxy_tests::proxy::Proxy;
+use bindproxy_tests::request;
+use bindproxy_tests::stale_device::{login, try_login};
+use bindproxy_tests::wait::{self, PATIENCE};
+
+use crate::fixture::{
+    ALICE, ALICE_PASSWORD, BOB, PATIENT, assert_closed_silently, block_on, directory, fail, fixture, fixture_with,
+    in_front_of,
+};
+
+const CLOSED: &str = "the listener refuses connections";
+/// One failure marks the server down.
+const STRICT_CHECKS: &str = "healthCheck: {intervalSeconds: 1, failureThreshold: 1}";
+
+/// Sends three waves of binds with different passwords, none of which may get an answer.
+fn send_unanswered_binds(proxy: &Proxy) {
+    for wave in 0..3 {
+        let mut clients = [(); 8].map(|()| proxy.endpoint().connect());
+        for (number, client) in clients.iter_mut().enumerate() {
+            client.send(&request::message(1, &request::bind(BOB, format!("guess {wave} {number}"))));
+        }
+        clients.iter_mut().for_each(assert_closed_silently);
+    }
+}
+
+#[track_caller]
+fn assert_never_closed(proxy: &Proxy) {
+    assert!(!proxy.log().contains(CLOSED), "{}", proxy.log());
+}
+
+fn wait_until_closed(proxy: &Proxy, times: usize) {
+    // Each of the three listeners logs a line.
+    wait::until_true("the ports to close", PATIENCE, || proxy.log().matches(CLOSED).count() == 3 * times);
+    for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
+        assert_eq!(front.try_connect().map(drop).map_err(|error| error.kind()), Err(ErrorKind::ConnectionRefused));
+    }
+}
+
+#[test]
+fn a_full_pool_does_not_close_the_port() {
+    let policy = |seconds| format!("maxConnections: 1, connectTimeoutSeconds: {seconds}, {STRICT_CHECKS}");
+    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", &policy(60)));
+    let mut holder = crowd::log_in(&proxy.endpoint(), ALICE, ALICE_PASSWORD);
+    proxy.reconfigure(&in_front_of(&directory, &policy(1)));
+    send_unanswered_binds(&proxy);
+    assert_eq!((holder.who_am_i(), directory.binds(BOB)), (format!("dn:{ALICE}"), 0));
+    assert_never_closed(&proxy);
+}
+
+#[test]
+fn binds_that_time_out_do_not_close_the_port() {
+    for checks in [STRICT_CHECKS, "healthCheck: {enabled: false}"] {
+        let policy = |seconds| format!("connectTimeoutSeconds: 60, requestTimeoutSeconds: {seconds}, {checks}");
+        let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", &policy(1)));
+        let _hold = directory.hold(Match::bind().named(BOB));
+        send_unanswered_binds(&proxy);
+        proxy.reconfigure(&in_front_of(&directory, &policy(60)));
+        assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0, "{checks}");
+        assert_never_closed(&proxy);
+    }
+}
+
+#[test]
+fn binds_that_make_the_server_reset_the_connection_do_not_close_the_port() {
+    let (directory, proxy) = fixture();
+    directory.script(|script| {
+        script.when(Match::bind().named(BOB), Behaviour::Reset { evaluated: false });
+    });
+    send_unanswered_binds(&proxy);
+    assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
+    assert_never_closed(&proxy);
+}
+
+#[test]
+fn a_server_whose_root_dse_is_busy_does_not_close_the_port() {
+    let directory = directory();
+    directory.script(|script| {
+        script.when(Match::search().named(""), Behaviour::Result(ScriptedResult::code(51)));
+        script.when(Match::bind().named(BOB), Behaviour::Reset { evaluated: false });
+    });
+    let proxy = in_front_of(&directory, &format!("connectTimeoutSeconds: 60, {STRICT_CHECKS}")).start();
+    send_unanswered_binds(&proxy);
+    // Long enough for several probes.
+    thread::sleep(Duration::from_secs(2));
+    assert_never_closed(&proxy);
+}
+
+#[test]
+fn the_port_closes_and_reopens_without_health_checks() {
+    let (directory, proxy) = fixture();
+    for round in 1..=2 {
+        let mut client = proxy.endpoint().connect();
+        assert_eq!(client.bind(BOB, "stale"), 49);
+        fail(&directory);
+        assert_eq!(client.try_bind(ALICE, ALICE_PASSWORD), None);
+        wait_until_closed(&proxy, round);
+
+        block_on(directory.accept_connections()).expect("listen again");
+        for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
+            let mut client = wait::until("the port to open", PATIENCE, || front.try_connect().ok());
+            assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);
+        }
+    }
+}
+
+/// A process that took the port would receive the clients' passwords.
+#[test]
+fn another_process_cannot_bind_the_closed_port() {
+    let (directory, proxy) = fixture();
+    // Its connection shares the port, and must prevent neither the reservation nor the reopening.
+    let mut idle = proxy.endpoint().connect();
+    assert_eq!(idle.bind(BOB, "stale"), 49);
+    fail(&directory);
+    assert_eq!(try_login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), None);
+    wait_until_closed(&proxy, 1);
+    for front in [proxy.endpoint(), proxy.ldaps()] {
+        // The standard library sets SO_REUSEADDR, as most servers do.
+        let taken = TcpListener::bind(front.socket_address());
+        assert_eq!(taken.map(drop).map_err(|error| error.kind()), Err(ErrorKind::AddrInUse));
+    }
+    block_on(directory.accept_connections()).expect("listen again");
+    wait::until_true("a login", PATIENCE, || try_login(&proxy.endpoint(), ALICE, ALICE_PASSWORD) == Some(0));
+    assert_eq!(idle.who_am_i(), "");
+}
+
+#[test]
+fn a_lost_shared_connection_closes_only_the_clients_that_wait_on_it() {
+    let sharing = "sharing: {mode: SameCredentials, connections: 2, maxInFlight: 2, afterMilliseconds: 0}";
+    let (directory, proxy) =
+        fixture_with(|c| c.section("upstreamPolicy", &format!("{PATIENT}, {sharing}")).argument("--workers=1"));
+    let mut clients = crowd::sharing(&proxy, ALICE, ALICE_PASSWORD, 8);
+    // The newest login is valid on only one connection, and would end with it.
+    let _newest = clients.pop();
+    let hold = directory.hold(Match::search().named(ALICE));
+    directory.script(|script| {
+        script.when(Match::search().named(BOB), Behaviour::Reset { evaluated: false });
+    });
+    // With two requests on each connection, the last request ends one of the two connections.
+    let mut waiting: Vec<Connection> = clients.drain(..3).collect();
+    waiting.iter_mut().for_each(|client| client.send(&request::message(9, &crowd::read(ALICE, "uid"))));
+    wait::until_true("the three searches", PATIENCE, || hold.requests() == 3);
+    assert!(clients.remove(0).try_call(&crowd::read(BOB, "uid")).is_empty());
+    hold.release();
+
+    let entries = waiting.iter_mut().filter_map(|client| {
+        let entry = client.try_frame().expect("an entry or the end")?;
+        Some((entry.values("uid").len(), client.frame().code()))
+    });
+    assert_eq!(entries.collect::<Vec<_>>(), [(1, 0); 2]);
+    clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{ALICE}")));
+    assert_never_closed(&proxy);
+}
