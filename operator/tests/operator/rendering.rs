@@ -120,16 +120,18 @@ fn a_missing_config_map_or_key_is_reported() {
 }
 
 #[test]
-fn a_listener_refuses_while_all_servers_are_down_only_with_health_checks() {
-    let refusing = format!("{MINIMAL}  listeners: [{{name: ldap, port: 389, whenDown: Refuse}}]\n");
-    let bind_proxy = stored(&refusing);
-    let validated = judge(&bind_proxy, &all_there(&bind_proxy)).expect("usable");
-    let reviewed = bindproxy_config::review(&validated.configuration.text).expect("a good configuration");
-    assert_eq!(reviewed.config.listeners[0].when_down, Some(bindproxy_config::WhenDown::Refuse));
+fn when_down_reaches_the_file_and_needs_no_health_checks() {
+    use bindproxy_config::WhenDown;
 
-    let unchecked = stored(&format!("{refusing}  upstreamPolicy: {{healthCheck: {{enabled: false}}}}\n"));
-    let refusal = judge(&unchecked, &all_there(&unchecked)).expect_err("nothing would open the listener again");
-    assert!(refusal.message.contains("whenDown: only a health check"), "{}", refusal.message);
+    for (name, when_down) in [("Refuse", WhenDown::Refuse), ("Answer", WhenDown::Answer)] {
+        let bind_proxy = stored(&format!(
+            "{MINIMAL}  listeners: [{{name: ldap, port: 389, whenDown: {name}}}]\n  \
+             upstreamPolicy: {{healthCheck: {{enabled: false}}}}\n"
+        ));
+        let validated = judge(&bind_proxy, &all_there(&bind_proxy)).expect("usable");
+        let reviewed = bindproxy_config::review(&validated.configuration.text).expect("a good configuration");
+        assert_eq!(reviewed.config.listeners[0].when_down, Some(when_down));
+    }
 }
 
 #[test]

@@ -48,14 +48,12 @@ fn the_listener_names_a_relay_that_exists() {
 }
 
 #[test]
-fn only_a_listener_with_checked_directory_servers_can_refuse_while_they_are_down() {
+fn only_a_listener_with_directory_servers_can_refuse_while_they_are_down() {
     let expected = "listeners[0].whenDown: a relay has no directory servers; remove it";
     expect(&with("relay: mail, tls: TLS, whenDown: Refuse", MX), &[expected], &[]);
     let ldap = "listeners: [{name: a, address: '127.0.0.1:3389', whenDown: Refuse}]\nupstreams: [{name: b, host: localhost}]\n";
     expect(ldap, &[], &[]);
-    let expected = "listeners[0].whenDown: only a health check can open the listener again; set \
-        `upstreamPolicy.healthCheck.enabled: true`, or remove whenDown";
-    expect(&format!("{ldap}upstreamPolicy: {{healthCheck: {{enabled: false}}}}"), &[expected], &[]);
+    expect(&format!("{ldap}upstreamPolicy: {{healthCheck: {{enabled: false}}}}"), &[], &[]);
 }
 
 #[test]

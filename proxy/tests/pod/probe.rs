@@ -7,7 +7,7 @@ use bindproxy_directory::{Directory, Options};
 use bindproxy_testkit::certificates::Authority;
 use bindproxy_testkit::ports::free_address;
 use bindproxy_testkit::scratch::Scratch;
-use bindproxy_testkit::wait::{PATIENCE, Stopwatch};
+use bindproxy_testkit::wait::{self, PATIENCE, Stopwatch};
 
 use super::fixture::{program, start};
 
@@ -62,9 +62,11 @@ fn probe_reads_the_root_dse_behind_a_proxy() {
 
     // The proxy is running, but no directory is behind it.
     drop(directory);
-    let (status, line) = probe(&folder, &["--ldap", &ldap]);
-    assert_eq!(status, Some(1), "{line}");
-    assert!(line.ends_with("the rootDSE read was answered with result 52\n"), "{line}");
+    wait::until_true("the port to close", PATIENCE, || {
+        let (status, line) = probe(&folder, &["--ldap", &ldap]);
+        assert!(status == Some(1) && !line.contains("was answered"), "{status:?} {line}");
+        line.contains("refused")
+    });
     assert!(server.drain(PATIENCE));
 }
 
