@@ -32,7 +32,7 @@ const PERSON_WAITS: Duration = Duration::from_secs(15);
 const PROMISE: usize = 30;
 
 #[derive(Clone, Copy, Debug)]
-enum Program {
+pub(crate) enum Program {
     Sssd,
     /// With the first address alone, and the `offline_timeout` of its page.
     SssdAtOneAddress,
@@ -49,11 +49,11 @@ enum Fault {
     Restarted,
 }
 
-type Login = Box<dyn Fn() -> bool + Send + Sync>;
+pub(crate) type Login = Box<dyn Fn() -> bool + Send + Sync>;
 
 impl Program {
     /// Starts the program with both addresses, and waits for its first login.
-    fn start(self, addresses: &[Endpoint; 2], ca_file: &Path) -> Login {
+    pub(crate) fn start(self, addresses: &[Endpoint; 2], ca_file: &Path) -> Login {
         let [first, second] = addresses.each_ref().map(Endpoint::url);
         let both = format!("{first} {second}");
         let login: Login = match self {
@@ -188,7 +188,7 @@ fn share_certificate([primary, standby]: &mut [Slapd; 2]) {
     standby.start_again();
 }
 
-fn address(server: &Slapd, forwarder: &Forwarder) -> Endpoint {
+pub(crate) fn address(server: &Slapd, forwarder: &Forwarder) -> Endpoint {
     let direct = server.ldaps();
     let secured = forwarder.endpoint().secured(Security::Ldaps, direct.ca_file.as_ref().unwrap());
     Endpoint { server_name: direct.server_name, ..secured }

@@ -10,7 +10,7 @@ use bindproxy_tests::{packages, process};
 use crate::page::{Page, SERVICE_PASSWORD, find_device};
 
 /// Looks an address up in the table with these settings. Returns what was found, and the log.
-fn look_up(scratch: &Scratch, settings: &str, address: &str) -> (Option<String>, String) {
+pub(crate) fn look_up(scratch: &Scratch, settings: &str, address: &str) -> (Option<String>, String) {
     let table = scratch.write("aliases.cf", settings);
     let (status, output) = process::outcome(
         Command::new("/usr/sbin/postmap")

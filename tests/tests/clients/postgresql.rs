@@ -17,14 +17,14 @@ use crate::page::{AUTHORITY, PROXY, Page, SERVICE_PASSWORD, find_device};
 /// Debian has a folder here for each major version.
 const VERSIONS: &str = "/usr/lib/postgresql";
 
-struct PostgreSql {
+pub(crate) struct PostgreSql {
     process: Process,
     scratch: Scratch,
-    port: u16,
+    pub(crate) port: u16,
 }
 
 impl PostgreSql {
-    fn start(page: &Page, front: &Endpoint) -> Self {
+    pub(crate) fn start(page: &Page, front: &Endpoint) -> Self {
         let scratch = Scratch::new("postgresql");
         let port = ports::free();
         let directory = scratch.path().display();
@@ -93,7 +93,7 @@ impl Drop for PostgreSql {
 }
 
 /// Returns the path of a program of the newest server. If none is installed, the path does not exist.
-fn path_of(program: &str) -> String {
+pub(crate) fn path_of(program: &str) -> String {
     let folders = std::fs::read_dir(VERSIONS).into_iter().flatten().flatten();
     let servers = folders.filter(|folder| folder.path().join("bin/postgres").exists());
     let newest = servers.filter_map(|folder| folder.file_name().to_str()?.parse::<u32>().ok()).max();

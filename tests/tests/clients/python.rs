@@ -11,10 +11,10 @@ use bindproxy_tests::slapd::{PEOPLE, Slapd};
 use bindproxy_tests::wait::Stopwatch;
 use bindproxy_tests::{packages, process};
 
-const PACKAGES: [&str; 2] = ["python-ldap==3.4.8", "ldap3==2.9.1"];
+const PACKAGES: [&str; 4] = ["python-ldap==3.4.8", "ldap3==2.9.1", "pgldapsync==1.0.0", "psycopg2-binary==2.9.10"];
 
-/// The interpreter of a virtual environment with both libraries, kept in `target/` from run to run.
-fn interpreter() -> &'static Path {
+/// The interpreter of a virtual environment with these packages, kept in `target/` from run to run.
+pub(crate) fn interpreter() -> &'static Path {
     static INTERPRETER: OnceLock<PathBuf> = OnceLock::new();
     let make = || {
         packages::require(&["/usr/bin/python3", "/usr/include/ldap.h", "/usr/include/sasl/sasl.h"]);
