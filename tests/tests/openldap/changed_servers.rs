@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::TcpListener;
 
-use bindproxy::codec::code::{SUCCESS, UNAVAILABLE};
+use bindproxy::codec::code::SUCCESS;
 use bindproxy_tests::certificates::{Authority, Identity};
 use bindproxy_tests::ldap::{Endpoint, Security};
 use bindproxy_tests::odd_certificates::with_certificate;
@@ -11,9 +11,10 @@ use bindproxy_tests::ports;
 use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd, TlsOffer};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 
+use crate::migration::await_open_port;
 use crate::reload_command::{command, expect_to_wait};
 
 fn with_alice(settings: &Settings) -> Slapd {
@@ -24,6 +25,10 @@ fn with_alice(settings: &Settings) -> Slapd {
 
 fn alice_at(proxy: &Endpoint) -> u32 {
     login(proxy, &Slapd::dn("alice"), "right")
+}
+
+fn try_alice_at(proxy: &Endpoint) -> Option<u32> {
+    try_login(proxy, &Slapd::dn("alice"), "right")
 }
 
 /// Starts a proxy that has reached its server.
@@ -124,6 +129,7 @@ fn an_outage_lets_no_mistake_in_and_blocks_no_move() {
     expect_to_wait(&proxy, "cannot connect");
     proxy.write(&Configuration::in_front_of(&new.endpoint()));
     wait_until_applied(&proxy);
+    await_open_port(&proxy.endpoint());
     assert_eq!(alice_at(&proxy.endpoint()), SUCCESS);
 }
 
@@ -183,7 +189,7 @@ fn replace_the_ca(added_to_file: &str) {
     assert_eq!(proxy.get("/api/v1/check").unwrap().0, 200, "a new connection to the server");
 
     with_certificate(&mut slapd, &format!("cp {certificate_file:?} server.crt; cp {key_file:?} server.key"));
-    wait::until_true("a login with the new CA", PATIENCE, || alice_at(&renewed) == SUCCESS);
+    wait::until_true("a login with the new CA", PATIENCE, || try_alice_at(&renewed) == Some(SUCCESS));
 }
 
 #[test]
@@ -220,7 +226,7 @@ fn there_are_three_ways_to_insist() {
     assert_eq!(command(&by_command, &["reload", "--force"]).0, 0);
     for proxy in [by_signal, by_command, by_option] {
         wait_until_applied(&proxy);
-        assert_eq!(alice_at(&proxy.endpoint()), UNAVAILABLE);
+        assert_eq!(try_alice_at(&proxy.endpoint()), None);
     }
 }
 

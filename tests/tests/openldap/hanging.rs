@@ -27,7 +27,7 @@ fn is_left_while_clients_keep_coming(policy: &str, limit: Duration) {
         wait::until_true("the server that hangs to count as down", limit, || {
             person += 1;
             let (front, name) = (&front, Slapd::dn(&format!("nobody-{person}")));
-            scope.spawn(move || login(front, &name, "any"));
+            scope.spawn(move || front.connect().try_bind(&name, "any"));
             !is_up()
         });
     });

@@ -9,7 +9,7 @@ use bindproxy_tests::reading::{ask, check};
 use bindproxy_tests::request::Change;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::test_directory::TestDirectory as _;
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{front, ports, process};
@@ -122,7 +122,8 @@ fn without_directory_explain_says_so_and_sees_that_no_server_is_up() {
     }
     slapd.stop();
     wait::until_true("the server to count as down", PATIENCE, || {
-        bind(&proxy, MAIL, RIGHT) == 52 && explain(&proxy)["finding"] == "directoryDown"
+        assert_eq!(try_login(&proxy.endpoint(), &Slapd::dn("alice"), RIGHT), None);
+        explain(&proxy)["finding"] == "directoryDown"
     });
     for name in names {
         let (_, explained) = ask(&proxy, name);
@@ -189,7 +190,7 @@ fn the_page_stops_saying_that_logins_work_when_one_has_failed() {
     };
     wait::until_true("the first check", PATIENCE, says_work);
     drop(slapd);
-    assert_eq!(login(&proxy.endpoint(), &dn, "right"), 52);
+    assert_eq!(try_login(&proxy.endpoint(), &dn, "right"), None);
     assert!(!says_work());
 }
 

@@ -15,8 +15,8 @@ use bindproxy_tests::ldap::{Connection, Endpoint, Security};
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request;
 use bindproxy_tests::scratch::Scratch;
-use bindproxy_tests::slapd::{Settings, Slapd};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::slapd::{PEOPLE, Settings, Slapd};
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{crowd, ports, reading};
 
@@ -44,6 +44,11 @@ pub(crate) fn logged_in(proxy: &Proxy) -> Connection {
     crowd::log_in(&proxy.endpoint(), &alice(), "right")
 }
 
+/// Waits until the proxy has noticed that a server can be reached again.
+pub(crate) fn await_open_port(front: &Endpoint) {
+    wait::until_true("the port to be open", PATIENCE, || front.try_connect().is_ok());
+}
+
 pub(crate) fn apply(proxy: &Proxy, configuration: &Configuration) {
     proxy.write(configuration);
     let (status, output) = command(proxy, &["reload"]);
@@ -61,19 +66,24 @@ pub(crate) fn expect_to_leave(mut client: Connection) {
 }
 
 #[test]
-fn a_client_leaves_a_removed_server_only_once_another_one_works() {
+fn after_sighup_a_client_finishes_its_paged_search_and_leaves_a_removed_server_although_no_other_works() {
     let old = with_alice(&Settings::default());
-    let mut new = with_alice(&Settings::default());
+    old.add_user("bob", "right");
     let proxy = in_front_of(&old.endpoint()).start();
-    let mut client = logged_in(&proxy);
-    new.stop();
-    proxy.reconfigure(&in_front_of(&new.endpoint()));
-    expect_to_stay(&mut client);
+    let (idle, mut paging) = (logged_in(&proxy), logged_in(&proxy));
+    let (_, mut cookie) = crowd::page(&mut paging, PEOPLE, b"");
+    proxy.reconfigure(&in_front_of(&Endpoint::tcp(ports::free_address())));
+    expect_to_leave(idle);
     let warning = format!("connections to {} are still open", old.endpoint().socket_address());
     assert!(command(&proxy, &["status"]).1.contains(&warning));
 
-    new.start_again();
-    expect_to_leave(client);
+    assert!(!cookie.is_empty());
+    while !cookie.is_empty() {
+        let done;
+        (done, cookie) = crowd::page(&mut paging, PEOPLE, &cookie);
+        assert_eq!(done.code(), SUCCESS);
+    }
+    expect_to_leave(paging);
     wait::until_true("the end of the warning", PATIENCE, || !command(&proxy, &["status"]).1.contains(&warning));
 }
 
@@ -86,8 +96,7 @@ fn a_request_to_a_frozen_removed_server_ends() {
     old.process().freeze();
     client.send(&request::message(2, &crowd::read(&alice(), "cn")));
     proxy.reconfigure(&in_front_of(&new.endpoint()));
-    client.set_patience(PATIENCE);
-    assert_ne!(client.frame().code(), SUCCESS);
+    expect_to_leave(client);
     old.process().thaw();
 }
 
@@ -285,13 +294,13 @@ fn a_bind_that_fails_during_the_change_does_not_send_the_new_password_to_the_old
 
     let endpoint = site.proxy.endpoint();
     let waiting = site.proxy.configuration_hash();
-    let bind = std::thread::spawn(move || login(&endpoint, &alice(), "typo"));
+    let bind = std::thread::spawn(move || endpoint.connect().try_bind(&alice(), "typo"));
     typo.wait_for(1);
     site.new.start_again();
     wait::until_true("the change", PATIENCE, || site.proxy.configuration_hash() != waiting);
     typo.release();
     // The proxy gives up on a removed server that stays silent, which a busy machine can cause here.
-    assert_ne!(bind.join().unwrap(), SUCCESS);
+    assert!(matches!(bind.join().unwrap(), Some(INVALID_CREDENTIALS) | None));
     assert_eq!(site.expect_protection(), [0, 0]);
 }
 
@@ -356,7 +365,7 @@ fn the_system_trust_store_is_watched_like_a_named_file() {
     let identity = next.server("server", &[]);
     let script = format!("cp {:?} server.crt; cp {:?} server.key", identity.certificate_file, identity.key_file);
     bindproxy_tests::odd_certificates::with_certificate(&mut slapd, &script);
-    wait::until_true("a login", PATIENCE, || login(&proxy.endpoint(), &alice(), "right") == SUCCESS);
+    wait::until_true("a login", PATIENCE, || try_login(&proxy.endpoint(), &alice(), "right") == Some(SUCCESS));
 }
 
 #[test]

@@ -11,7 +11,7 @@ use bindproxy_tests::process;
 use bindproxy_tests::proxy::{Configuration, binary};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd, TlsOffer};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::try_login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 /// Exit status and output of `check --connect` with one upstream.
@@ -167,8 +167,10 @@ mod slow {
         wait::until_true("the pinned certificate to count", PATIENCE, || {
             proxy.get("/statusz").is_some_and(|(_, status)| status.contains("not the pinned one"))
         });
-        assert_eq!(login(&proxy.endpoint(), &dn, "right"), 52);
+        assert_eq!(try_login(&proxy.endpoint(), &dn, "right"), None);
         std::fs::copy(folder.join("server.crt"), &file).expect("renew the pinned certificate");
-        wait::until_true("the renewed file to be read", PATIENCE, || login(&proxy.endpoint(), &dn, "right") == 0);
+        wait::until_true("the renewed file to be read", PATIENCE, || {
+            try_login(&proxy.endpoint(), &dn, "right") == Some(0)
+        });
     }
 }

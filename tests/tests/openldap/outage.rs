@@ -5,7 +5,7 @@ use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, PATIENT};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
-use bindproxy_tests::stale_device::{hammer_expecting, login};
+use bindproxy_tests::stale_device::{hammer_expecting, login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 const HASTY: &str = "connectTimeoutSeconds: 1, requestTimeoutSeconds: 1";
@@ -23,11 +23,13 @@ fn a_frozen_directory_locks_nobody() {
     slapd.process().freeze();
     proxy.reconfigure(&with(HASTY));
     hammer_expecting(49, &proxy.endpoint(), &dn, "stale");
-    assert_eq!(login(&proxy.endpoint(), &dn, "right"), 52);
-    assert_eq!(login(&proxy.endpoint(), &dn, "another"), 52);
+    assert_eq!(proxy.endpoint().connect().try_bind(&dn, "right"), None);
+    assert_eq!(proxy.endpoint().connect().try_bind(&dn, "another"), None);
     proxy.reconfigure(&with(PATIENT));
     slapd.process().thaw();
-    wait::until_true("the directory to be used again", PATIENCE, || login(&proxy.endpoint(), &dn, "right") == 0);
+    wait::until_true("the directory to be used again", PATIENCE, || {
+        try_login(&proxy.endpoint(), &dn, "right") == Some(0)
+    });
     // What was written while it stood still is evaluated now, once each.
     let written = |password: &str| login(&proxy.endpoint(), &dn, password);
     assert_eq!(written("stale"), 49);
@@ -50,8 +52,8 @@ fn no_password_is_sent_to_a_server_with_an_untrusted_certificate() {
         ("StartTLS, another authority", foreign_authority(slapd.start_tls())),
     ] {
         let proxy = Configuration::in_front_of(&upstream).section("upstreamPolicy", PATIENT).start();
-        assert_eq!(login(&proxy.endpoint(), &dn, "right"), 52, "{kind}");
-        assert_eq!(login(&proxy.endpoint(), &dn, "stale"), 52, "{kind}");
+        assert_eq!(try_login(&proxy.endpoint(), &dn, "right"), None, "{kind}");
+        assert_eq!(try_login(&proxy.endpoint(), &dn, "stale"), None, "{kind}");
         let failed = proxy.metric("bindproxy_upstream_connect_failures_total", &[("upstream", "directory")]);
         assert!(failed >= 1.0, "{kind}");
     }
@@ -67,11 +69,11 @@ fn a_directory_that_demands_a_client_certificate_works_only_with_one() {
     let without = Configuration::in_front_of(&slapd.ldaps()).section("upstreamPolicy", &checked).start();
     // TLS 1.3 tells only after the handshake that a certificate is missing: connections come about, and are of no use.
     wait::until_true("the directory to be taken for down", PATIENCE, || {
-        assert_eq!(login(&without.endpoint(), &dn, "right"), 52);
+        assert_eq!(try_login(&without.endpoint(), &dn, "right"), None);
         without.metric("bindproxy_upstream_up", &[("upstream", "directory")]) == 0.0
     });
     for _ in 0..20 {
-        assert_eq!(login(&without.endpoint(), &dn, "right"), 52);
+        assert_eq!(try_login(&without.endpoint(), &dn, "right"), None);
         assert_eq!(without.metric("bindproxy_upstream_up", &[("upstream", "directory")]), 0.0);
     }
     let identity = slapd.authority().client("proxy", "bindproxy");

@@ -119,9 +119,7 @@ fn a_client_gets_no_second_connection() {
     let person = slapd.add_user("gateway-thrice", "right");
     let mut connection = proxy.endpoint().connect();
     assert_eq!([(); 2].map(|()| connection.bind(&person, "right")), [0, 0]);
-    connection.send(&request::message(3, &request::bind(&person, "right")));
-    let last: Vec<_> = connection.frames_to_end().iter().map(|frame| (frame.message_id(), frame.code())).collect();
-    assert_eq!((last, slapd.binds(&person)), (vec![(3, 52)], 2));
+    assert_eq!((connection.try_bind(&person, "right"), slapd.binds(&person)), (None, 2));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, PEOPLE, Settings, Slapd, lis
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{crowd, request};
 
-use crate::migration::{OFTEN, alice, apply, expect_to_leave, expect_to_stay, logged_in, with_alice};
+use crate::migration::{OFTEN, alice, apply, await_open_port, expect_to_leave, expect_to_stay, logged_in, with_alice};
 use crate::reload_command::{command, expect_to_wait};
 use crate::transaction::Transaction;
 
@@ -101,6 +101,7 @@ fn a_server_without_anonymous_access_takes_over_even_during_an_outage() {
         await_checks(&old, 3);
         old.stop();
         apply(&proxy, &reading(&[&new], &files));
+        await_open_port(&proxy.endpoint());
         drop(logged_in(&proxy));
     }
 }

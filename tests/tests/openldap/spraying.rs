@@ -83,8 +83,11 @@ fn faults_and_locked_accounts_do_not_count() {
     (0..5).for_each(|guess| try_for(&site.slapd.endpoint(), 0..12, GUESSES[guess], 49));
     assert!(site.slapd.locked(&dn(11)));
     try_for(&proxy.endpoint(), 0..12, WINTER, 49);
+    // These clients connect before the port closes.
+    let mut clients: Vec<_> = (20..70).map(|number| (dn(number), proxy.endpoint().connect())).collect();
+    proxy.wait_for_metric("bindproxy_connections_active", &[], 50.0);
     site.slapd.stop();
-    try_for(&proxy.endpoint(), 20..70, WINTER, 52);
+    clients.iter_mut().for_each(|(name, client)| assert_eq!(client.try_bind(name, WINTER), None, "{name}"));
     assert_eq!(sprayed(&proxy), 0);
 }
 

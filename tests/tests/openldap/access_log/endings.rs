@@ -45,11 +45,24 @@ fn an_operation_without_an_answer_is_logged_as_abandoned_or_cut_off() {
         staying.send(&request::message(2, &request::delete(&dn)));
         wait_until_forwarded(&mut staying);
         slapd.process().signal(Signal::KILL);
-        assert_eq!(staying.frame().code(), 52);
+        assert_eq!(staying.frames_to_end(), []);
         let events = log.after_end_of(proxy);
-        assert_eq!(briefs(&events), ["search abandoned", "compare cut-off", "delete 52 proxy cut-off"], "{sharing}");
+        assert_eq!(briefs(&events), ["search abandoned", "compare cut-off", "delete cut-off"], "{sharing}");
         assert!(events.iter().all(|event| event.summary().who.as_ref() == Some(&dn) && event.0["status_id"] == 0));
     }
+}
+
+#[test]
+fn a_bind_without_an_answer_is_logged_as_cut_off() {
+    let slapd = Slapd::start(&Settings::default());
+    let (dn, log) = (slapd.add_user("unanswered", "right"), Log::new());
+    let configuration =
+        Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", &PATIENT.replace("60", "1"));
+    let proxy = logging_to(&configuration, &log.file, "ECS", ALL).start();
+    slapd.process().freeze();
+    assert_eq!(proxy.endpoint().connect().try_bind(&dn, "right"), None);
+    slapd.process().thaw();
+    assert_eq!(briefs(&log.after_end_of(proxy)), ["bind cut-off"]);
 }
 
 #[test]
@@ -105,20 +118,22 @@ fn a_search_that_has_waited_for_an_equal_one_is_logged_once() {
 #[test]
 fn what_the_proxy_refuses_is_logged_with_the_address_from_the_proxy_header() {
     let (log, address) = (Log::new(), ports::free_address());
-    let header = "proxyProtocol: {mode: V2, trustedCIDRs: [127.0.0.0/8]}";
+    let more = "whenDown: Answer, proxyProtocol: {mode: V2, trustedCIDRs: [127.0.0.0/8]}";
     let configuration = Configuration::in_front_of(&Endpoint::tcp(ports::free_address()))
-        .listener(&format!("name: lb, address: \"{address}\", tls: StartTLS, requireTLS: true, {header}"))
+        .listener(&format!("name: lb, address: \"{address}\", tls: StartTLS, requireTLS: true, {more}"))
         .section("cache", "rejectUnauthenticated: true")
         .section("upstreamPolicy", "connectTimeoutSeconds: 1")
+        .answering_when_down()
         .argument("--workers=1");
     let proxy = logging_to(&configuration, &log.file, "ECS", ALL).start();
     let mut balanced = Endpoint::tcp(address).connect();
     balanced.send(&proxy_protocol::header(Some(Ends::new("[2001:db8::5]:40123".parse().unwrap(), address))));
     assert_eq!((balanced.bind("cn=a", "secret"), crowd::search(&mut balanced, PEOPLE)), (13, 13));
     let mut local = proxy.unix().connect();
-    assert_eq!((local.bind("cn=b", ""), local.bind("cn=b", "secret"), crowd::search(&mut local, PEOPLE)), (53, 52, 52));
+    assert_eq!((local.bind("cn=b", ""), local.bind("cn=b", "secret")), (53, 52));
+    assert_eq!(local.try_call(&crowd::read(PEOPLE, "cn")), []);
     let events = log.after_end_of(proxy);
-    let expected = ["bind 13 proxy", "search 13 proxy", "bind 53 proxy", "bind 52 proxy", "search 52 proxy"];
+    let expected = ["bind 13 proxy", "search 13 proxy", "bind 53 proxy", "bind 52 proxy", "search cut-off"];
     assert_eq!(briefs(&events), expected);
     assert_eq!(events[1].0["source"], json!({ "ip": "2001:db8::5", "port": 40_123 }));
     assert_eq!((events[1].own("listener"), events[4].0.get("source")), (&json!("lb"), None));

@@ -62,7 +62,8 @@ fn each_rejected_password_is_logged_once_with_and_without_a_delay() {
 fn each_bind_that_gets_an_error_from_the_proxy_is_logged_once() {
     let strict = ports::free_address();
     let proxy = Configuration::in_front_of(&Endpoint::tcp(ports::free_address()))
-        .listener(&format!("name: strict, address: '{strict}', tls: StartTLS, requireTLS: true"))
+        .listener(&format!("name: strict, address: '{strict}', tls: StartTLS, requireTLS: true, whenDown: Answer"))
+        .answering_when_down()
         .section("cache", "rejectUnauthenticated: true")
         .section("upstreamPolicy", "connectTimeoutSeconds: 1, requestTimeoutSeconds: 1")
         .section("logging", "level: debug")

@@ -11,6 +11,7 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{PATIENCE, Stopwatch};
 
 use super::fixture::{as_directly, assert_all_have, pool_of};
+use crate::migration::await_open_port;
 
 fn has_ended(connection: &mut Connection, patience: Duration) -> bool {
     connection.set_patience(patience.max(Duration::from_millis(1)));
@@ -32,6 +33,7 @@ fn a_restart_is_told_to_all(sharing: &str) {
         slapd.start_again();
         let watch = Stopwatch::start();
         let ended = pool.iter_mut().map(|idle| has_ended(idle, PATIENCE.saturating_sub(watch.elapsed()))).collect();
+        await_open_port(front);
         assert_eq!(login(front, &Slapd::dn("application"), "right"), 0);
         ended
     });

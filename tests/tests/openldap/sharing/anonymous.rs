@@ -90,24 +90,20 @@ fn paged_searches_are_complete() {
 }
 
 #[test]
-fn anonymous_clients_survive_a_restart_of_the_directory() {
+fn idle_anonymous_clients_survive_a_restart_of_the_directory() {
     let mut slapd = Slapd::start(&Settings::default());
     slapd.add_user("survivor", "right");
     let policy = "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1}, sharing: {mode: Anonymous}";
     let proxy =
         Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy).argument("--workers=1").start();
     let mut clients: Vec<Connection> = (0..20).map(|_| proxy.endpoint().connect()).collect();
-    let mut codes = |expected: u32| {
-        for client in &mut clients {
-            assert_eq!(client.call(&entry("survivor")).last().unwrap().code(), expected);
-        }
-    };
-    codes(0);
+    let search = |client: &mut Connection| client.try_code(&entry("survivor"));
+    clients.iter_mut().for_each(|client| assert_eq!(search(client), Some(0)));
     slapd.stop();
-    codes(52);
+    clients.drain(..10).for_each(|mut client| assert_eq!(client.try_call(&entry("survivor")), []));
     slapd.start_again();
     proxy.wait_for_metric("bindproxy_upstream_up", &[("upstream", "directory")], 1.0);
-    codes(0);
+    clients.iter_mut().for_each(|client| assert_eq!(search(client), Some(0)));
 }
 
 /// RFC 2696: the next page must be asked for on the connection of the first.
@@ -156,18 +152,28 @@ fn a_hostile_client_cannot_end_the_connection_of_others() {
     let not = ber::constructed(0xA2, &[&request::present("sn")]);
     let filter = ber::constructed(0xA0, &[&request::equals("uid", "a"), &not, &substrings]);
     let search = request::search("o=a", Scope::Base, &filter, &["cn"], 0);
-    let mut hostile = proxy.endpoint().connect();
+    let mut searches = Vec::new();
     for place in 2..search.len() {
         for octet in [0, 0xFF, search[place] + 1, search[place] ^ 0x20] {
             let mut damaged = search.clone();
             damaged[place] = octet;
-            hostile.call(&crowd::read(SUFFIX, "o"));
-            hostile.call(&damaged);
+            searches.push(damaged);
         }
     }
+    // A client whose connection is lost may wait for the proxy's next probe, so many send at once.
+    for some in searches.chunks(80) {
+        thread::scope(|scope| {
+            for damaged in some {
+                let mut hostile = proxy.endpoint().connect();
+                hostile.call(&crowd::read(SUFFIX, "o"));
+                scope.spawn(move || hostile.try_call(damaged));
+            }
+        });
+        assert_eq!(connection_of_other(), before);
+    }
     assert!(slapd.logged(" DISCONNECT ") > 0);
-    assert_eq!(connection_of_other(), before);
 
+    let mut hostile = proxy.endpoint().connect();
     let pair = [request::message(1, &crowd::read(SUFFIX, "o")), request::message(2, &request::abandon(1))].concat();
     hostile.send(&[pair.repeat(2_000), request::message(3, &crowd::read(SUFFIX, "o"))].concat());
     while hostile.frame().message_id() != 3 {}

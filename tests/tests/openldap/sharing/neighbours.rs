@@ -38,9 +38,9 @@ fn the_last_connection_of_a_group_is_not_given_away() {
     };
     assert_eq!(unusual(&mut clients[0]).code(), 0);
     let mut refused = clients.remove(1);
-    let answer = unusual(&mut refused);
-    assert_eq!((answer.code(), &*answer.diagnostic()), (51, "the request needs a connection of its own; bind again"));
-    assert!(refused.frames_to_end().is_empty());
+    refused.send(&request::message_with(9, &crowd::read(&dn, "cn"), &[request::control("1.2.3", false, None)]));
+    assert_eq!(refused.frames_to_end(), []);
+    wait::until_true("the cause in the log", PATIENCE, || proxy.log().contains("needs a connection of its own"));
     assert_eq!(unusual(&mut crowd::log_in(&proxy.endpoint(), &dn, "right")).code(), 0);
     clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
 }
@@ -94,7 +94,7 @@ mod slow {
             assert!(grown < 32 << 20, "{grown} bytes");
             if connections == 1 {
                 let frames = slow.frames_to_end();
-                assert_eq!(frames.last().map(|frame| (frame.message_id(), frame.code())), Some((9, 51)));
+                assert!(frames.len() < 2_500 && frames.iter().all(|frame| !frame.is_final()), "{:?}", frames.last());
                 assert!(proxy.log().contains("raise upstreamPolicy.sharing.maxBacklogBytes"));
             } else {
                 assert_eq!((entries_before_result(&mut slow), cut_off(&proxy)), (2_500, 0.0));

@@ -23,7 +23,7 @@ fn assert_disconnected(client: &mut Connection) {
 }
 
 #[test]
-fn a_lost_connection_costs_its_own_operations_and_a_restart_all_logins() {
+fn a_lost_connection_closes_the_clients_that_wait_on_it_and_a_restart_all_clients() {
     let mut slapd = Slapd::start(&Settings::default());
     let dn = slapd.add_user("mail", "right");
     let network = Forwarder::start(slapd.endpoint().socket_address());
@@ -44,9 +44,10 @@ fn a_lost_connection_costs_its_own_operations_and_a_restart_all_logins() {
     network.cut(port_of_bind(&slapd, &dn, 2));
     proxy.wait_for_gauge("bindproxy_upstream_connections", &[("state", "shared")], 2.0);
     slapd.process().thaw();
-    let mut codes: Vec<u32> = clients[..30].iter_mut().map(|client| client.frame().code()).collect();
-    codes.sort_unstable();
-    assert_eq!(codes, [&[0; 20][..], &[52; 10]].concat());
+    let idle = clients.split_off(30);
+    clients.retain_mut(|client| client.try_frame().unwrap().inspect(|answer| assert_eq!(answer.code(), 0)).is_some());
+    assert_eq!(clients.len(), 20, "the ten clients that waited on that connection are closed without a message");
+    clients.extend(idle);
     clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
 
     // The last client must not go on with a connection that was bound before it.

@@ -8,7 +8,7 @@ use bindproxy_tests::lab::names::{Manner, Names};
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::{crowd, ports, wait};
 use socket2::{Domain, Socket, Type};
 
@@ -64,7 +64,7 @@ impl Site {
     }
 
     fn logs_in(&self) -> bool {
-        login(&self.proxy.endpoint(), &self.user, "right") == 0
+        try_login(&self.proxy.endpoint(), &self.user, "right") == Some(0)
     }
 }
 
@@ -112,7 +112,7 @@ fn logins_follow_it_if_the_former_address_accepts_connections_and_closes_them() 
         assert_eq!(login(&proxy.endpoint(), &user, "right"), 0);
         former.set(State::Reset);
         let _moved = move_to(&names, server.socket_address());
-        wait::until_true("a login", FOUND_WITHIN, || login(&proxy.endpoint(), &user, "right") == 0);
+        wait::until_true("a login", FOUND_WITHIN, || try_login(&proxy.endpoint(), &user, "right") == Some(0));
     }
 }
 

@@ -9,7 +9,7 @@ use bindproxy_tests::lab::names::{Manner, Names, REFUSED, SERVFAIL};
 use bindproxy_tests::proxy::{self, Configuration, Proxy};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::try_login;
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{ports, process};
 
@@ -88,7 +88,7 @@ impl Site {
     }
 
     fn logs_in(&self, proxy: &Proxy) -> bool {
-        login(&proxy.endpoint(), &self.user, "right") == 0
+        try_login(&proxy.endpoint(), &self.user, "right") == Some(0)
     }
 }
 
@@ -150,20 +150,20 @@ fn the_last_addresses_stay_in_use_while_dns_fails_but_not_once_the_name_is_gone(
     // Each client keeps its connection, so the next one needs a new connection, and for that an address.
     let mut clients = Vec::new();
     let mut log_in = || {
-        let mut client = proxy.endpoint().connect();
-        let code = client.bind(&site.user, "right");
+        let mut client = proxy.endpoint().try_connect().ok()?;
+        let code = client.try_bind(&site.user, "right");
         clients.push(client);
         code
     };
-    assert_eq!(log_in(), 0);
+    assert_eq!(log_in(), Some(0));
     for manner in [Manner::Failing(SERVFAIL), Manner::Silent] {
         names.set_manner(manner);
         // The TTL of the records is 1 s.
         std::thread::sleep(Duration::from_secs(2));
-        assert_eq!([(); 3].map(|()| log_in()), [0; 3]);
+        assert_eq!([(); 3].map(|()| log_in()), [Some(0); 3]);
     }
     assert!(proxy.log().contains("the DNS lookup failed, so the last known addresses stay in use"), "{}", proxy.log());
     names.remove(FULL);
     names.set_manner(Manner::Prompt);
-    wait::until_true("a login to fail", PATIENCE, || log_in() == 52);
+    wait::until_true("a login to fail", PATIENCE, || log_in().is_none());
 }

@@ -3,7 +3,7 @@
 mod site;
 
 use bindproxy::codec::code::INVALID_CREDENTIALS;
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::wait;
 use site::{ALICE, CLEAR, SOON, SRV, Site, endpoints, log_in_until, upstream_in};
 
@@ -126,7 +126,7 @@ fn a_target_must_be_in_the_domain_and_in_its_certificate() {
         let proxy = proxy_for(target, "");
         let health = upstream_in(&proxy, "/statusz");
         assert!(health["reason"] == reason && health["message"].as_str().unwrap().contains(target), "{health}");
-        assert_eq!(login(&proxy.endpoint(), ALICE, "right"), 52);
+        assert_eq!(try_login(&proxy.endpoint(), ALICE, "right"), None);
         let (is_good, told) = site.check(&proxy);
         assert!(!is_good && told.contains(target) && proxy.log().contains(target), "{told}");
     }
@@ -151,10 +151,10 @@ fn addresses_that_appear_after_the_start_are_used() {
     let proxy = site.without_upstreams().written_upstream(&upstream).start();
     assert_eq!(upstream_in(&proxy, "/statusz")["reason"], "DNSFailed");
     assert!(proxy.metric("bindproxy_upstream_up", &[]) < 1.0);
-    assert_eq!(login(&proxy.endpoint(), ALICE, "right"), 52);
+    assert_eq!(try_login(&proxy.endpoint(), ALICE, "right"), None);
 
     site.names.set_addresses("dc0.corp.test", vec![[127, 0, 0, 2].into(), [127, 0, 0, 3].into()]);
-    wait::until_true("a login", SOON, || login(&proxy.endpoint(), ALICE, "right") == 0);
+    wait::until_true("a login", SOON, || try_login(&proxy.endpoint(), ALICE, "right") == Some(0));
     assert_eq!((site.binds(), endpoints(&proxy)), (vec![1], [2, 0]));
 }
 
