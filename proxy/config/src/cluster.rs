@@ -60,7 +60,7 @@ pub enum Coordination {
     /// 100 ms.
     #[default]
     Lease,
-    /// Like `Lease`, but reject the bind with `busy` (51) if the coordinating member does not respond within 2 seconds.
+    /// Like `Lease`, but leave the bind unanswered (see `whenDown`) if the coordinating member does not respond within 2 seconds.
     Strict,
     /// Do not coordinate. Members still share their results, but may forward the same password at the same time.
     Local,

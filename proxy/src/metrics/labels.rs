@@ -118,7 +118,7 @@ closed_label! {
         InvalidCredentials = "invalid_credentials",
         /// Any other result of the directory.
         Other = "other",
-        /// An error result that the proxy created (51, 52).
+        /// The directory gave no answer.
         Error = "error",
     }
 }

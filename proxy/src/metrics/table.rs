@@ -170,7 +170,7 @@ families! {
     SHARED_BACKLOG_CLOSED = Kind::Counter, "bindproxy_shared_backlog_closed_total", [],
         "Clients that were disconnected because they read responses from a shared connection too slowly.";
     SHARED_REFUSED = Kind::Counter, "bindproxy_shared_refused_total", [],
-        "Requests that were rejected with `busy` (51) because no shared connection was available for them.";
+        "Requests that got no answer because no shared connection was available for them.";
     OWN_CONNECTIONS = Kind::Counter, "bindproxy_own_connection_total", [closed("reason", OwnReason::LABELS)],
         "Logins and requests for which a client needed a dedicated connection, by reason.";
     UPSTREAM_REQUESTS = Kind::Counter, "bindproxy_upstream_requests_total",
@@ -198,7 +198,7 @@ families! {
     QUEUE_WAITING = Kind::Gauge, "bindproxy_upstream_queue_waiting", [],
         "Sessions that are waiting for a connection to a directory server because all connections are in use.";
     QUEUE_TIMEOUTS = Kind::Counter, "bindproxy_upstream_queue_timeouts_total", [],
-        "Operations that were rejected with `busy` (51) because no connection to a directory server became available in time.";
+        "Operations that got no answer because no connection to a directory server became available in time.";
 
     RELAY_TARGET_UP = Kind::Gauge, "bindproxy_relay_target_up", [RELAY, TARGET],
         "1 while the relay target is in use, and 0 while it is considered down.";

@@ -107,12 +107,12 @@ closings! {
         "it paused for 1 s between the pages of an anonymous search while connections were scarce; raise \
          upstreamPolicy.maxConnections";
     Backlog: UpstreamLost, None,
-        "it read too slowly from a connection that other clients needed; raise upstreamPolicy.sharing.maxBacklogBytes";
+        "it cannot share, because it read too slowly from a connection that other clients needed; raise upstreamPolicy.sharing.maxBacklogBytes";
     NeedsOwnConnection: UpstreamLost, None,
-        "it shares connections, but one of its requests needs a connection of its own; raise \
+        "it cannot share, because one of its requests needs a connection of its own; raise \
          upstreamPolicy.maxConnections";
     NoPagingPlace: UpstreamLost, None,
-        "it shares connections, and other paged searches occupy all of them; raise upstreamPolicy.sharing.connections";
+        "it cannot share, because other paged searches occupy all connections; raise upstreamPolicy.sharing.connections";
     RoomAgain: UpstreamLost, None,
         "it logged in while no connection to the directory was available for it; raise upstreamPolicy.maxConnections";
     LoginLost: UpstreamLost, None,

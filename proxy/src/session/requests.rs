@@ -326,10 +326,9 @@ impl Session {
         if self.is_at_revoked_server() {
             return Handled::Needs(SessionStep::Commanded(Command::FollowServer));
         }
-        if self.should_return_connection_for_probe(now)
-            || self.link.is_due_to_test_standby(&self.worker, peek)
-            || !self.link.is_attached_for(&self.worker, request, peek, class)
-        {
+        let wants_another = !self.link.is_just_attached()
+            && (self.should_return_connection_for_probe(now) || self.link.is_due_to_test_standby(&self.worker, peek));
+        if wants_another || !self.link.is_attached_for(&self.worker, request, peek, class) {
             // The session cannot leave a shared connection while the directory answers on it.
             self.client.awaits_answers = self.link.attached().is_some() && self.is_answering();
             return if self.client.awaits_answers {

@@ -38,6 +38,9 @@ impl Session {
     }
 
     pub(super) fn end_after_empty_test_result(&self) -> Next {
+        if let Some(attached) = self.link.attached() {
+            self.worker.pool.routing.report_empty_test_search(attached.target());
+        }
         self.give_up(UpstreamResult::Other, Unanswered::MayLackEntry.into())
     }
 

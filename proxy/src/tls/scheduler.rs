@@ -4,7 +4,7 @@
 //! they became ready. Without a scheduler, a thousand new clients would stop all connected ones for a second. So steps
 //! wait here, and each round of the event loop runs only a few.
 //!
-//! They also wait while the logins before them queue for the directory, because that queue ends in `busy` (51).
+//! They also wait while the logins before them queue for the directory, because that queue has a time limit.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

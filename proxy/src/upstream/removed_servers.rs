@@ -18,9 +18,9 @@ pub fn review(routes: &Routes, targets: &Targets, now: ProcessTick) {
         let gone_since = if let Standing::Unlisted { since } = standing { since } else { now };
         match standing {
             _ if is_listed(route, targets) => Standing::Current,
-            _ if is_unlisted(route, targets) => Standing::Unlisted { since: gone_since },
             _ if targets.removal == Removal::AtOnce => Standing::Revoked,
             Standing::Revoked => standing,
+            _ if is_unlisted(route, targets) => Standing::Unlisted { since: gone_since },
             _ if targets.removal == Removal::WhenReplaced && !has_proven_server(targets) => Standing::Outdated,
             Standing::Retired { .. } => standing,
             Standing::Current | Standing::Unlisted { .. } | Standing::Outdated => {
@@ -53,11 +53,7 @@ pub fn warnings(routes: &Routes) -> BTreeSet<String> {
     routes.open().iter().filter_map(warning).collect()
 }
 
-pub fn is_allowed(route: &Route, targets: &Targets) -> bool {
-    is_listed(route, targets) || is_unlisted(route, targets)
-}
-
-fn is_listed(route: &Route, targets: &Targets) -> bool {
+pub fn is_listed(route: &Route, targets: &Targets) -> bool {
     targets.upstreams().iter().any(|it| it.iter().any(|target| allows(route, it, target)))
 }
 

@@ -198,7 +198,8 @@ impl Targets {
                 order.push((target.clone(), Tier::of_unhealthy(&target.state, now)));
             }
         }
-        order.sort_by_key(|(_, tier)| *tier);
+        // A server that lacks only its `contextCSN` may be a complete copy, unlike one that denies its base entry.
+        order.sort_by_cached_key(|(target, tier)| (*tier, *tier == Tier::Empty && !target.state.may_be_complete()));
         // A server that has been silent for long is left out, so that in an outage clients fail at once instead of
         // waiting. A health check brings it back. Without health checks, one client a second may try it.
         let is_due = |state: &TargetState| !self.policy.health_check.enabled && state.may_probe(now);
@@ -362,9 +363,8 @@ impl Targets {
 
     /// Returns a server that lacks only its `contextCSN`, if all complete servers have lost their database.
     pub fn standby_for_searches(&self, now: ProcessTick) -> Option<&Arc<Target>> {
-        let may_be_complete = |it: &Arc<Address>| it.health().may_be_complete();
-        let mut standbys = self.iter().filter(|target| target.state.only_lacks_entries());
-        let standby = standbys.find(|target| target.state.addresses.listed().iter().any(may_be_complete))?;
+        let standbys = self.iter().filter(|target| target.state.only_lacks_entries() && target.state.may_be_complete());
+        let standby = standbys.min_by_key(|target| target.state.health().canary_logins.last_failed_test())?;
         let preferred = self.complete_addresses(now);
         (!preferred.is_empty() && preferred.iter().all(|it| it.health().has_lost_database(now))).then_some(standby)
     }

@@ -154,7 +154,7 @@ fn describe_upstream(situation: &Situation<'_>, entry: &UpstreamStatus, before: 
     if *reason == UpstreamReason::HeldByClients {
         return format!(
             "{name}: in {} of {total_pods} pods, logged-in clients hold every connection; other clients can log in, \
-             but their next request fails with busy (51); raise spec.upstreamPolicy.maxConnectionsPerPod",
+             but are disconnected at their next request; raise spec.upstreamPolicy.maxConnectionsPerPod",
             total_pods - healthy_pods
         );
     }

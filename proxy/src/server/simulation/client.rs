@@ -2,8 +2,8 @@
 
 use bindproxy_directory::message;
 
-use super::directory::page_control;
-use super::site::BASE;
+use super::directory::{SERVER_IS_BUSY, page_control};
+use super::site::{BASE, PEOPLE};
 use crate::codec::{build, code, frame, oid, op, result};
 use crate::net::simulated::Pipe;
 
@@ -13,8 +13,14 @@ pub struct Client(pub Pipe);
 pub enum Response {
     /// With the number of the server.
     Success(usize),
+    /// A search for a user has succeeded without an entry.
+    NothingFound,
     Error(u32),
+    /// The proxy's own result 51 or 52, or a notice of disconnection with one of them.
+    Invented(u32),
     Disconnected,
+    /// The port is closed.
+    Refused,
 }
 
 impl Client {
@@ -26,6 +32,13 @@ impl Client {
         let search = build::base_search(2, BASE, &["1.1"], 0);
         let peek = frame::peek(&search, usize::MAX).unwrap().unwrap();
         self.call(message::message(2, &search[peek.op_offset..], controls)).await
+    }
+
+    pub async fn find_user(&mut self) -> Response {
+        match self.call_counting(build::base_search(2, PEOPLE, &["1.1"], 0)).await {
+            (Response::Success(_) | Response::Error(code::NO_SUCH_OBJECT), 0) => Response::NothingFound,
+            (response, _) => response,
+        }
     }
 
     /// Requests one of `pages` pages, counted from 0.
@@ -52,16 +65,27 @@ impl Client {
     }
 
     async fn call(&mut self, request: Vec<u8>) -> Response {
+        self.call_counting(request).await.0
+    }
+
+    /// Also returns the number of entries.
+    async fn call_counting(&mut self, request: Vec<u8>) -> (Response, usize) {
         self.0.send(request);
+        let mut entries = 0;
         while let Some((message, peek)) = self.0.message().await {
-            if peek.message_id != 0 && !op::is_intermediate(peek.op) {
-                let result = result::parse(&message, &peek).unwrap();
-                return match result.code {
-                    code::SUCCESS => Response::Success(str::from_utf8(result.diagnostic).unwrap().parse().unwrap()),
-                    error => Response::Error(error),
-                };
+            if op::is_intermediate(peek.op) {
+                entries += 1;
+                continue;
             }
+            let result = result::parse(&message, &peek).unwrap();
+            let text = str::from_utf8(result.diagnostic).unwrap();
+            let response = match result.code {
+                code::SUCCESS => Response::Success(text.parse().unwrap()),
+                code::BUSY | code::UNAVAILABLE if text != SERVER_IS_BUSY => Response::Invented(result.code),
+                error => Response::Error(error),
+            };
+            return (response, entries);
         }
-        Response::Disconnected
+        (Response::Disconnected, entries)
     }
 }

@@ -1,4 +1,5 @@
-//! The simulated servers and DNS. The servers answer health checks and binds as slapd with ppolicy and syncrepl does.
+//! The simulated servers and DNS. The servers answer health checks and binds as slapd does, by default
+//! with ppolicy and syncrepl.
 
 use std::cell::RefCell;
 use std::io;
@@ -9,9 +10,7 @@ use std::time::Duration;
 use bindproxy_directory::message;
 use tokio::sync::watch;
 
-use super::site::{
-    BASE, Condition, Data, FIRST_USER, Naming, SERVICE_ACCOUNT, SHARED_NAME, Site, address_of, hostname_of,
-};
+use super::site::{BASE, Condition, Data, Naming, PEOPLE, SERVICE_ACCOUNT, SHARED_NAME, Site, address_of, hostname_of};
 use crate::codec::bind_request::{self, Authentication};
 use crate::codec::frame::Peek;
 use crate::codec::{code, edit, element, oid, op};
@@ -20,6 +19,8 @@ use crate::net::simulated::{Network, Pipe};
 
 pub const CORRECT: &str = "correct";
 pub const OLD: &str = "old";
+/// Tells an error of a server from one of the proxy.
+pub const SERVER_IS_BUSY: &str = "the server is busy";
 
 /// A line in a server's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,7 +49,7 @@ impl Network for Directory {
         }
         let (near, far) = Pipe::pair();
         let mut site = self.site.subscribe();
-        let connection = Connection { directory: self, number, is_logged_in: false };
+        let connection = Connection { directory: self, number, login: None };
         tokio::task::spawn_local(async move {
             tokio::select! {
                 biased;
@@ -87,7 +88,7 @@ impl Network for Directory {
 struct Connection {
     directory: Rc<Directory>,
     number: usize,
-    is_logged_in: bool,
+    login: Option<String>,
 }
 
 impl Connection {
@@ -132,45 +133,58 @@ impl Connection {
 
     /// A success tells the client which server it has reached.
     fn diagnostic(&self, result: u32) -> String {
-        if result == code::SUCCESS { self.number.to_string() } else { String::new() }
+        match result {
+            code::SUCCESS => self.number.to_string(),
+            code::BUSY => SERVER_IS_BUSY.to_owned(),
+            _ => String::new(),
+        }
     }
 
     fn bind(&mut self, site: &Site, name: &str, password: &str, controls: &mut Vec<Vec<u8>>) -> u32 {
-        self.is_logged_in = false;
+        self.login = None;
         if name.is_empty() {
             return code::SUCCESS;
         }
-        let data = site.servers[self.number].data;
-        if data == Data::Empty || (data == Data::Partial && name != FIRST_USER) {
+        let server = site.servers[self.number];
+        if !server.has_user(name) {
             return code::INVALID_CREDENTIALS;
         }
-        controls.push(message::password_policy_response(None));
+        if server.has_policy_control || name == SERVICE_ACCOUNT {
+            controls.push(message::password_policy_response(None));
+        }
         if name == SERVICE_ACCOUNT {
             let password = password.parse().unwrap();
-            self.is_logged_in = password == site.directory_password;
-            if !self.is_logged_in {
+            if password != site.directory_password {
                 self.log(Logged::ServiceAccountFailed { password });
+                return code::INVALID_CREDENTIALS;
             }
-        } else if password == OLD {
-            self.log(Logged::OldPasswordFailed);
-        } else {
-            self.is_logged_in = password == CORRECT;
+        } else if password != CORRECT {
+            if password == OLD {
+                self.log(Logged::OldPasswordFailed);
+            }
+            return code::INVALID_CREDENTIALS;
         }
-        if self.is_logged_in { code::SUCCESS } else { code::INVALID_CREDENTIALS }
+        self.login = Some(name.to_owned());
+        code::SUCCESS
     }
 
     /// Shows no account state, so that the negative cache works by its TTL alone.
     fn search(&self, site: &Site, base: &str, pipe: &Pipe, request: &[u8], peek: &Peek) -> u32 {
         let server = site.servers[self.number];
         let is_subtree = parts(request, peek).nth(1) != Some(&[0]);
+        let may_read_user = site.shows_users || self.login.as_deref() == Some(base);
         match server.data {
-            Data::Unreplicated if base.starts_with("uid=") => send_entry(pipe, peek, base, &[]),
-            Data::Partial if base == FIRST_USER => send_entry(pipe, peek, base, &[]),
-            _ if base != BASE || (server.is_closed && !self.is_logged_in) => code::NO_SUCH_OBJECT,
+            _ if server.is_closed && self.login.is_none() => code::NO_SUCH_OBJECT,
+            _ if base.starts_with("uid=") && server.has_user(base) && may_read_user => {
+                send_entry(pipe, peek, base, &[])
+            }
+            Data::Complete if base == PEOPLE => send_entry(pipe, peek, &format!("uid=found,{PEOPLE}"), &[]),
+            Data::Partial if base == PEOPLE => code::SUCCESS,
             Data::Empty => code::NO_SUCH_OBJECT,
+            _ if base != BASE => code::NO_SUCH_OBJECT,
             _ if is_subtree => code::SUCCESS,
-            Data::Partial | Data::Unreplicated => send_entry(pipe, peek, BASE, &[]),
-            Data::Complete => send_entry(pipe, peek, BASE, &[("contextCSN", b"1")]),
+            Data::Complete if server.has_context_csn => send_entry(pipe, peek, BASE, &[("contextCSN", b"1")]),
+            Data::Complete | Data::Partial => send_entry(pipe, peek, BASE, &[]),
         }
     }
 

@@ -1,5 +1,6 @@
 //! One proxy, with its worker and its background tasks on the simulation's event loop.
 
+use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use super::client::Client;
 use super::site::address_of;
 use crate::clock::Clock;
 use crate::cluster::clock::ClusterClock;
-use crate::config::{ListenerTls, Loaded};
+use crate::config::{ListenerTls, Loaded, WhenDown};
 use crate::metrics::Metrics;
 use crate::net::simulated::Pipe;
 use crate::net::stream::Transport;
@@ -24,9 +25,11 @@ use crate::upstream::server::addresses::Address;
 use crate::worker::settings::{self, Settings};
 use crate::worker::{Shared, Worker, WorkerHandle};
 
+#[derive(Clone)]
 pub struct Member {
     worker: Rc<Worker>,
     listener: Arc<ListenerContext>,
+    is_port_open: Rc<Cell<bool>>,
     pub settings: Arc<ArcSwap<Settings>>,
 }
 
@@ -58,15 +61,35 @@ impl Member {
             tls: ListenerTls::Disabled,
             require_tls: false,
             cache_mode: None,
-            when_down: crate::config::WhenDown::Refuse,
+            when_down: WhenDown::Refuse,
             proxy_protocol: None,
             relay: None,
             metrics: shared.metrics.listener("ldap"),
         });
-        Self { worker, listener, settings }
+        let is_port_open = Rc::new(Cell::new(true));
+        let is_open = is_port_open.clone();
+        tokio::task::spawn_local(async move {
+            let port = shared.dialer.reachability.add_port();
+            loop {
+                port.until_it_must_close().await;
+                is_open.set(false);
+                port.stay_closed().await;
+                is_open.set(true);
+            }
+        });
+        Self { worker, listener, is_port_open, settings }
+    }
+
+    pub fn is_port_open(&self) -> bool {
+        self.is_port_open.get()
+    }
+
+    pub fn try_connect(&self) -> Option<Client> {
+        self.is_port_open().then(|| self.connect())
     }
 
     pub fn connect(&self) -> Client {
+        assert!(self.is_port_open());
         let (near, far) = Pipe::pair();
         let session = Session::new(self.worker.clone(), self.listener.clone(), Transport::Simulated(far), None);
         tokio::task::spawn_local(session.run());

@@ -6,6 +6,7 @@
 
 mod client;
 mod directory;
+mod habits;
 mod member;
 mod oracle;
 mod run;

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::client::Response;
 use super::directory::Logged;
+use super::habits::Login;
+use super::member::Member;
 use super::run::Run;
 use super::site::{Condition, Data, Event, Naming, Site};
 use crate::codec::code;
@@ -17,6 +19,9 @@ const UNLISTED_SECONDS: u64 = 300;
 const PAUSE_SECONDS: u64 = 17;
 /// The members apply a change within this time of each other.
 const RELOAD_SECONDS: u64 = 3;
+/// Without the password policy control, a rejection may be that of an incomplete server, and is withdrawn at most twice.
+/// That stays below the lockout threshold of 5.
+const FAILURES_WITHOUT_CONTROL: usize = 3;
 
 #[derive(Debug)]
 pub enum Violation {
@@ -29,12 +34,11 @@ pub enum Violation {
     ValidChangeWaits,
     ServiceAccountFailedAgain,
     OldPasswordFailedAgain,
-}
-
-pub struct Login {
-    pub name: String,
-    pub began: u64,
-    pub response: Response,
+    InventedResult,
+    SearchFailedBesideWorkingServer,
+    EmptyResultFromIncompleteServer,
+    PortClosedBesideReachableServer,
+    PortOpenDuringOutage,
 }
 
 /// For how many seconds each condition has held at a server without interruption.
@@ -44,6 +48,9 @@ struct History {
     valid: u64,
     /// The same, with the active configuration.
     healthy: u64,
+    /// It answers for its rootDSE.
+    reachable: u64,
+    unreachable: u64,
     in_use: u64,
     configured: u64,
     removed: u64,
@@ -103,7 +110,11 @@ impl Oracle {
             rejections: BTreeMap::new(),
             removals: Vec::new(),
             last_in_use: BTreeSet::new(),
-            old_password_allowance: 1,
+            old_password_allowance: if site.servers.iter().all(|it| it.has_policy_control) {
+                1
+            } else {
+                FAILURES_WITHOUT_CONTROL
+            },
             first_password: site.directory_password,
             has_edit: false,
             has_trial: false,
@@ -132,8 +143,22 @@ impl Oracle {
                 return Err(Violation::UnansweredRequestImprovedHealth);
             }
         }
+        self.check_ports(run)?;
         let has_valid_server = self.histories.iter().any(|it| it.valid.min(it.configured) > FAILOVER_SECONDS);
         if self.waiting > FAILOVER_SECONDS && has_valid_server { Err(Violation::ValidChangeWaits) } else { Ok(()) }
+    }
+
+    fn check_ports(&self, run: &Run) -> Result<(), Violation> {
+        let has_reachable_server = self.histories.iter().any(|it| it.reachable >= 1 && it.in_use > 1);
+        let is_outage = self.histories.iter().all(|it| it.unreachable > FAILOVER_SECONDS)
+            && self.now > self.last_event + FAILOVER_SECONDS;
+        if has_reachable_server && !run.members.iter().all(Member::is_port_open) {
+            return Err(Violation::PortClosedBesideReachableServer);
+        }
+        if is_outage && run.members.iter().any(Member::is_port_open) {
+            return Err(Violation::PortOpenDuringOutage);
+        }
+        Ok(())
     }
 
     fn can_log_in(&self) -> bool {
@@ -154,6 +179,9 @@ impl Oracle {
             let is_valid = works && server.is_listed && (!server.is_closed || self.site.has_correct_password());
             count(&mut it.valid, is_valid, step);
             count(&mut it.healthy, works && (!server.is_closed || can_log_in), step);
+            let is_reachable = !matches!(server.condition, Condition::Refusing | Condition::Silent);
+            count(&mut it.reachable, is_reachable, step);
+            count(&mut it.unreachable, !is_reachable, step);
             count(&mut it.in_use, run.members.iter().all(|member| member.address(number).is_some()), step);
             count(&mut it.configured, server.is_configured, step);
             count(&mut it.removed, !server.is_configured && is_applied, step);
@@ -184,7 +212,9 @@ impl Oracle {
             for (complete, other) in self.histories.iter().enumerate() {
                 let witness = self.site.servers[complete];
                 let has_entries = witness.data == Data::Complete && witness.condition != Condition::Refusing;
-                let is_comparable = has_entries && (!witness.is_closed || can_log_in);
+                // Only the `contextCSN` tells a complete server from one that has its base entry.
+                let differs = witness.has_context_csn || self.site.servers[empty].data == Data::Empty;
+                let is_comparable = has_entries && differs && (!witness.is_closed || can_log_in);
                 let both_in_use = own.in_use.min(other.in_use);
                 if self.site.servers[empty].data == Data::Complete || !is_comparable || both_in_use == 0 {
                     self.known_empty.remove(&(empty, complete));
@@ -268,19 +298,53 @@ impl Oracle {
     }
 
     pub fn check_login(&self, login: &Login) -> Result<(), Violation> {
-        let was_test = self.test_logins.contains(&login.name);
         let is_settled = login.began > self.last_event + FAILOVER_SECONDS;
-        let mut servers = self.site.servers.iter().zip(&self.histories);
-        let is_undetectable =
-            !self.can_log_in() && servers.any(|(server, it)| it.has_hidden_entries && server.data != Data::Complete);
+        if let Some(search) = login.search {
+            self.check_search(search, is_settled)?;
+        }
+        let was_test = self.test_logins.contains(&login.name);
         match login.response {
-            Response::Success(_) => Ok(()),
-            Response::Error(code::INVALID_CREDENTIALS) if was_test => Err(Violation::CorrectPasswordRejected),
-            _ if is_settled && self.has_healthy_server() && !is_undetectable => {
+            None | Some(Response::Success(_)) => Ok(()),
+            Some(Response::Invented(_)) => Err(Violation::InventedResult),
+            Some(Response::Error(code::INVALID_CREDENTIALS)) if was_test => Err(Violation::CorrectPasswordRejected),
+            Some(_) if is_settled && self.has_healthy_server() && !self.has_undetectable_fault() => {
                 Err(Violation::LoginFailedBesideHealthyServer)
             }
-            Response::Error(_) | Response::Disconnected => Ok(()),
+            Some(_) => Ok(()),
         }
+    }
+
+    /// A server that is closed to anonymous clients finds nothing for them without the proxy too.
+    fn check_search(&self, response: Response, is_settled: bool) -> Result<(), Violation> {
+        let is_judged =
+            is_settled && self.site.servers.iter().all(|it| !it.is_closed) && !self.has_undetectable_fault();
+        let is_known_empty = |server| {
+            self.known_empty
+                .iter()
+                .any(|(empty, complete)| *empty == server && self.histories[*complete].reachable > FAILOVER_SECONDS)
+        };
+        let mut incomplete = (0..self.histories.len()).filter(|it| self.site.servers[*it].data != Data::Complete);
+        match response {
+            Response::Success(_) => Ok(()),
+            Response::Invented(_) => Err(Violation::InventedResult),
+            _ if is_judged && self.has_healthy_server() => Err(Violation::SearchFailedBesideWorkingServer),
+            Response::NothingFound if is_judged && incomplete.all(is_known_empty) => {
+                Err(Violation::EmptyResultFromIncompleteServer)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns true if a server lacks users, and a health check cannot see that.
+    fn has_undetectable_fault(&self) -> bool {
+        let mut servers = self.site.servers.iter().zip(&self.histories);
+        let shows_context_csn =
+            servers.clone().any(|(server, it)| server.has_context_csn && it.healthy.min(it.in_use) > FAILOVER_SECONDS);
+        servers.any(|(server, it)| match server.data {
+            Data::Complete => false,
+            Data::Partial if !shows_context_csn => true,
+            Data::Partial | Data::Empty => it.has_hidden_entries && !self.can_log_in(),
+        })
     }
 
     fn has_healthy_server(&self) -> bool {
@@ -289,7 +353,11 @@ impl Oracle {
 
     pub fn check_client(&self, server: usize, is_connected: bool) -> Result<(), Violation> {
         let it = self.histories[server];
-        let must_stay = it.healthy.min(it.configured).min(it.within_five_minutes) >= FAILOVER_SECONDS.min(self.now);
+        // Beside a server with a `contextCSN`, one without it is used only as a last resort.
+        let is_last_resort =
+            !self.site.servers[server].has_context_csn && self.site.servers.iter().any(|it| it.has_context_csn);
+        let must_stay = !is_last_resort
+            && it.healthy.min(it.configured).min(it.within_five_minutes) >= FAILOVER_SECONDS.min(self.now);
         let is_settled = self.now > self.last_event + FAILOVER_SECONDS;
         let has_failed = is_settled && self.site.servers[server].condition != Condition::Up && it.configured > 0;
         let must_leave = has_failed

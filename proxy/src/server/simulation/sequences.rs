@@ -12,8 +12,9 @@ use super::site::{Condition, Data, Event, Naming, Site};
 use super::story::Story;
 
 const QUICK_SEEDS: u64 = 12;
-/// Stories with a situation that only one in thousands has.
-const RARE_SEEDS: [u64; 6] = [
+/// Stories with a situation that only one in thousands has. Their servers and clients are all of the default kind.
+const RARE_SEEDS: [u64; 7] = [
+    20_270_103_711_594,
     20_270_103_201_533,
     20_270_103_206_465,
     20_270_103_402_141,
@@ -68,7 +69,10 @@ fn enumerate(site: &Site, is_quiet: bool, depth: u64, filter: fn(&Event) -> bool
     for events in sequences(site, depth + number("EXTRA_EVENTS").unwrap_or(0), filter) {
         let mut steps: Vec<_> = events.iter().map(|event| (*event, 20)).collect();
         steps.last_mut().unwrap().1 = SETTLING_SECONDS;
-        stories.push((format!("{events:?}"), Story { site: site.clone(), is_quiet, offset_milliseconds: 0, steps }));
+        stories.push((
+            format!("{events:?}"),
+            Story { site: site.clone(), is_quiet, searches_first: false, offset_milliseconds: 0, steps },
+        ));
     }
     play_all(&stories);
 }
@@ -108,6 +112,21 @@ fn guarantees_hold_for_edits_with_a_rejected_service_account_password() {
     enumerate(&site, true, 2, is_edit);
 }
 
+#[test]
+fn guarantees_hold_for_each_fault_beside_a_standby_of_another_kind() {
+    let site = Site::of(&[Own; 2]).after(Event::LacksContextCsn(1)).after(Event::LacksPolicyControl(1));
+    let mut stories = Vec::new();
+    for fault in [Condition::Refusing, Condition::Silent, Condition::Stalled, Condition::Busy] {
+        for (shows_users, searches_first) in [(false, false), (true, false), (true, true)] {
+            let site = Site { shows_users, ..site.clone() };
+            let steps = vec![(Event::Becomes(0, fault), 100), (Event::Becomes(0, Condition::Up), SETTLING_SECONDS)];
+            let label = format!("{fault:?} {shows_users} {searches_first}");
+            stories.push((label, Story { site, is_quiet: false, searches_first, offset_milliseconds: 0, steps }));
+        }
+    }
+    play_all(&stories);
+}
+
 fn story_of(seed: u64) -> Story {
     const LAYOUTS: [&[Naming]; 7] = [
         &[Own; 2],
@@ -140,7 +159,25 @@ fn story_of(seed: u64) -> Story {
         steps.push((event, seconds));
     }
     steps.last_mut().unwrap().1 += SETTLING_SECONDS;
-    Story { site, is_quiet: rng.random_bool(0.1), offset_milliseconds: rng.random_range(0..5_000), steps }
+    let is_quiet = rng.random_bool(0.1);
+    let offset_milliseconds = rng.random_range(0..5_000);
+    let story = Story { site, is_quiet, searches_first: false, offset_milliseconds, steps };
+    if RARE_SEEDS.contains(&seed) { story } else { with_variety(story, rng) }
+}
+
+/// Draws other kinds of servers and clients.
+fn with_variety(mut story: Story, rng: &mut ChaCha8Rng) -> Story {
+    let site = &mut story.site;
+    for server in &mut site.servers {
+        server.has_policy_control = rng.random_bool(0.75);
+        // The addresses of one hostname are servers of one kind.
+        server.has_context_csn = server.naming == SharedName || rng.random_bool(0.7);
+    }
+    site.has_soft_lockout = site.has_service_account && rng.random_bool(0.3);
+    site.shares_connections = rng.random_bool(0.2);
+    site.shows_users = rng.random_bool(0.5);
+    story.searches_first = rng.random_bool(0.25);
+    story
 }
 
 /// Recoveries are more likely than faults, or most stories would end with no working server.
@@ -150,7 +187,8 @@ fn weight(event: &Event) -> u32 {
         Event::Add(_) | Event::List(_) | Event::ChangePassword => 5,
         Event::Holds(_, Data::Complete) | Event::Remove(_) | Event::Omit(_) | Event::SavePassword => 3,
         Event::Holds(_, Data::Empty) | Event::CloseToAnonymous(_) | Event::Rename => 2,
-        Event::Becomes(..) | Event::Holds(_, Data::Partial | Data::Unreplicated) | Event::OpenToAnonymous(_) => 1,
+        Event::Becomes(..) | Event::Holds(_, Data::Partial) | Event::OpenToAnonymous(_) => 1,
+        Event::LacksContextCsn(_) | Event::LacksPolicyControl(_) => 0,
     }
 }
 

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 pub const BASE: &str = "dc=example,dc=org";
 pub const SERVICE_ACCOUNT: &str = "cn=proxy,dc=example,dc=org";
 pub const FIRST_USER: &str = "uid=first,dc=example,dc=org";
+pub const PEOPLE: &str = "ou=people,dc=example,dc=org";
 pub const SHARED_NAME: &str = "ldap.example.org";
 
 /// How the configuration names a server.
@@ -33,8 +34,6 @@ pub enum Condition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Data {
     Complete,
-    /// A complete copy without a `contextCSN`.
-    Unreplicated,
     /// It has its base entry and [`FIRST_USER`], but no other user and no `contextCSN`.
     Partial,
     Empty,
@@ -44,6 +43,10 @@ pub enum Data {
 pub enum Event {
     Becomes(usize, Condition),
     Holds(usize, Data),
+    /// The server never has a `contextCSN`, like 389 DS or a copy that was loaded from LDIF.
+    LacksContextCsn(usize),
+    /// The server sends users no password policy control, like 389 DS or the `remoteauth` overlay.
+    LacksPolicyControl(usize),
     CloseToAnonymous(usize),
     OpenToAnonymous(usize),
     Omit(usize),
@@ -63,6 +66,8 @@ pub struct Server {
     pub naming: Naming,
     pub condition: Condition,
     pub data: Data,
+    pub has_context_csn: bool,
+    pub has_policy_control: bool,
     pub is_closed: bool,
     pub is_listed: bool,
     pub is_configured: bool,
@@ -78,6 +83,8 @@ pub struct Site {
     pub has_service_account: bool,
     pub has_soft_lockout: bool,
     pub shares_connections: bool,
+    /// False if only a user can read their own entry by its DN.
+    pub shows_users: bool,
     pub is_renamed: bool,
     pub directory_password: u32,
     pub saved_password: u32,
@@ -95,12 +102,20 @@ pub fn hostname_of(server: usize) -> String {
     format!("dc{server}.example.org")
 }
 
+impl Server {
+    pub fn has_user(&self, name: &str) -> bool {
+        self.data == Data::Complete || (self.data == Data::Partial && name == FIRST_USER)
+    }
+}
+
 impl Site {
     pub fn of(namings: &[Naming]) -> Self {
         let servers = namings.iter().map(|&naming| Server {
             naming,
             condition: Condition::Up,
             data: Data::Complete,
+            has_context_csn: true,
+            has_policy_control: true,
             is_closed: false,
             is_listed: true,
             is_configured: true,
@@ -113,6 +128,7 @@ impl Site {
             has_service_account: false,
             has_soft_lockout: false,
             shares_connections: false,
+            shows_users: false,
             is_renamed: false,
             directory_password: 0,
             saved_password: 0,
@@ -137,6 +153,8 @@ impl Site {
                 self.servers[server].data = data;
                 self.servers[server].restarts += u32::from(data != Data::Complete);
             }
+            Event::LacksContextCsn(server) => self.servers[server].has_context_csn = false,
+            Event::LacksPolicyControl(server) => self.servers[server].has_policy_control = false,
             Event::CloseToAnonymous(server) => self.servers[server].is_closed = true,
             Event::OpenToAnonymous(server) => self.servers[server].is_closed = false,
             Event::Omit(server) => self.servers[server].is_listed = false,

@@ -6,20 +6,24 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 use super::client::{Client, Response};
-use super::directory::{CORRECT, OLD};
-use super::oracle::{Login, Oracle, Violation};
+use super::directory::OLD;
+use super::habits::{self, Login};
+use super::oracle::{Oracle, Violation};
 use super::run::{Run, pass, simulate};
 use super::site::{BASE, Event, Site};
 
 const WARM_UP_SECONDS: u64 = 20;
 const LOGIN_INTERVAL_SECONDS: u64 = 3;
 const PHONE_INTERVAL_SECONDS: u64 = 11;
+const POOL_CONNECTIONS: usize = 3;
 
 #[derive(Clone, Debug)]
 pub struct Story {
     pub site: Site,
     /// At a quiet site, only the phone binds.
     pub is_quiet: bool,
+    /// True if users are looked up with an anonymous search before they bind.
+    pub searches_first: bool,
     /// Shifts the events against the health checks, so that some interrupt a check.
     pub offset_milliseconds: u64,
     /// Each event with the seconds that follow it.
@@ -32,8 +36,19 @@ impl Story {
         simulate(self.site.clone(), async |run| {
             tokio::time::sleep(Duration::from_millis(self.offset_milliseconds)).await;
             let oracle = Oracle::new(self.site.clone());
-            let mut stage =
-                Stage { story: self, run, oracle, logins: JoinSet::new(), connected: Vec::new(), trace: String::new() };
+            let mut pool = JoinSet::new();
+            for _ in 0..POOL_CONNECTIONS * usize::from(self.site.shares_connections) {
+                pool.spawn_local(habits::search_until_invented_result(run.members[0].clone()));
+            }
+            let mut stage = Stage {
+                story: self,
+                run,
+                oracle,
+                logins: JoinSet::new(),
+                pool,
+                connected: Vec::new(),
+                trace: String::new(),
+            };
             match stage.play().await {
                 Ok(()) => Ok(stage.trace),
                 Err(violation) => Err(stage.report(&violation)),
@@ -46,7 +61,9 @@ struct Stage<'a> {
     story: &'a Story,
     run: &'a mut Run,
     oracle: Oracle,
-    logins: JoinSet<(Login, Client)>,
+    logins: JoinSet<(Login, Option<Client>)>,
+    /// The clients that share connections.
+    pool: JoinSet<()>,
     /// One client stays connected to each server.
     connected: Vec<(usize, Client)>,
     trace: String,
@@ -81,26 +98,26 @@ impl Stage<'_> {
     fn send_binds(&mut self) {
         let began = self.oracle.now;
         let member = &self.run.members[usize::try_from(began).unwrap() % self.run.members.len()];
-        if began.is_multiple_of(PHONE_INTERVAL_SECONDS) {
-            let mut phone = member.connect();
+        if began.is_multiple_of(PHONE_INTERVAL_SECONDS)
+            && let Some(mut phone) = member.try_connect()
+        {
             tokio::task::spawn_local(async move { phone.bind(&format!("uid=phone,{BASE}"), OLD).await });
         }
         if began.is_multiple_of(LOGIN_INTERVAL_SECONDS) && !self.story.is_quiet {
-            let mut client = member.connect();
-            self.logins.spawn_local(async move {
-                let name = format!("uid=user{began},{BASE}");
-                let response = client.bind(&name, CORRECT).await;
-                (Login { name, began, response }, client)
-            });
+            self.logins.spawn_local(habits::log_in(member.clone(), began, self.story.searches_first));
         }
     }
 
     fn check_clients(&mut self) -> Result<(), Violation> {
+        if let Some(ended) = self.pool.try_join_next() {
+            ended.unwrap();
+            return Err(Violation::InventedResult);
+        }
         while let Some(ended) = self.logins.try_join_next() {
             let (login, client) = ended.unwrap();
-            self.note(format_args!("  user{}: {:?}", login.began, login.response));
+            self.note(format_args!("  user{}: search {:?}, bind {:?}", login.began, login.search, login.response));
             self.oracle.check_login(&login)?;
-            if let Response::Success(server) = login.response
+            if let Some((Response::Success(server), client)) = login.response.zip(client)
                 && self.connected.iter().all(|(other, _)| *other != server)
             {
                 self.connected.push((server, client));

@@ -8,11 +8,12 @@ use super::directory::{CORRECT, Logged, OLD};
 use super::run::{Run, pass, simulate};
 use super::site::Condition::{Busy, Refusing, Silent, Stalled, Up};
 use super::site::Event::{
-    Add, Becomes, ChangePassword, CloseToAnonymous, Holds, List, Omit, OpenToAnonymous, Remove, Rename, SavePassword,
+    Add, Becomes, ChangePassword, CloseToAnonymous, Holds, LacksContextCsn, List, Omit, OpenToAnonymous, Remove,
+    Rename, SavePassword,
 };
 use super::site::Naming::{Discovered, Own};
 use super::site::{BASE, Data, FIRST_USER, Site};
-use crate::codec::code::{INVALID_CREDENTIALS, UNAVAILABLE};
+use crate::codec::code::INVALID_CREDENTIALS;
 
 async fn log_in(run: &Run, member: usize, server: usize) -> Client {
     let mut client = run.members[member].connect();
@@ -118,7 +119,7 @@ fn a_search_that_begins_after_the_removal_does_not_keep_its_client() {
 #[test]
 fn a_standby_that_only_looks_empty_takes_over_from_a_primary_that_does_not_recover() {
     for fault in [Stalled, Busy, Silent, Refusing] {
-        for appearance in [CloseToAnonymous(1), Holds(1, Data::Unreplicated)] {
+        for appearance in [CloseToAnonymous(1), LacksContextCsn(1)] {
             simulate(Site::of(&[Own; 2]).after(appearance), async |run| {
                 pass(20).await;
                 let client = log_in(run, 0, 0).await;
@@ -144,14 +145,14 @@ async fn stall_primary(run: &mut Run) {
     run.apply(Becomes(0, Stalled));
     pass(20).await;
     let responses = join_all(run.members.iter().map(async |it| it.connect().bind("uid=early", CORRECT).await)).await;
-    assert!(responses.iter().all(|it| matches!(it, Response::Error(code) if *code != INVALID_CREDENTIALS)));
+    assert!(responses.iter().all(|it| *it == Response::Disconnected));
     pass(20).await;
 }
 
 #[test]
 fn a_standby_without_a_context_csn_takes_over_with_soft_lockout() {
-    let site = Site { has_soft_lockout: true, ..Site::of(&[Own; 2]) }.with_service_account();
-    simulate(site.after(Holds(1, Data::Unreplicated)), async |run| {
+    let site = Site { has_soft_lockout: true, shows_users: true, ..Site::of(&[Own; 2]) }.with_service_account();
+    simulate(site.after(LacksContextCsn(1)), async |run| {
         stall_primary(run).await;
         log_in(run, 0, 1).await;
     });
@@ -163,7 +164,7 @@ fn a_partial_copy_rejects_no_correct_password_while_the_primary_stalls() {
         stall_primary(run).await;
         assert_eq!(run.members[0].connect().bind(FIRST_USER, CORRECT).await, Success(1));
         for _ in 0..3 {
-            assert_eq!(run.members[0].connect().bind("uid=last", CORRECT).await, Response::Error(UNAVAILABLE));
+            assert_eq!(run.members[0].connect().bind("uid=last", CORRECT).await, Response::Disconnected);
             pass(10).await;
         }
     });

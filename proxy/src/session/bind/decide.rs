@@ -17,8 +17,7 @@ use bindproxy_core::store::{Outcome, ProvisionalFailure, Verdict};
 use bindproxy_core::time::ProcessTick;
 
 use super::BindExchange;
-use super::doubt::Account;
-use super::forward::Answer;
+use super::answer::{Account, Answer};
 use super::simple::SimpleBind;
 use crate::codec::code;
 use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Ticket, await_equal, await_slot};

@@ -8,20 +8,10 @@
 use bindproxy_core::store::Verdict;
 
 use super::BindExchange;
-use super::forward::Answer;
+use super::answer::{Account, Answer};
 use crate::codec::code;
 use crate::refusal::Unanswered;
 use crate::upstream::pool::Canary;
-
-/// What is known about the account at the server that has answered a bind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Account {
-    /// Nothing suggests that the server lacks it.
-    Assumed,
-    /// The server may be incomplete, but it has this account.
-    Shown,
-    InDoubt,
-}
 
 impl BindExchange<'_> {
     /// Finds out whether the server has the account. `canary` is set if the bind was sent to test the server.

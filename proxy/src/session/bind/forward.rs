@@ -1,41 +1,15 @@
 //! Sends one bind to the directory, at most once.
 
-use std::sync::Arc;
-
-use bindproxy_core::store::{Outcome, Verdict};
+use bindproxy_core::store::Verdict;
 
 use super::BindExchange;
-use super::doubt::Account;
+use super::answer::{Account, Answer};
 use crate::codec::{code, edit};
 use crate::metrics::{Operation, UpstreamResult};
 use crate::refusal::Unanswered;
 use crate::upstream::connection::{ExchangeError, PolicyControl};
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::routing::bind_report::ForwardedBind;
-use crate::upstream::server::Target;
-use crate::upstream::server::addresses::Address;
-use crate::upstream::shared::queue::Serial;
-
-pub(super) struct Answer {
-    pub(super) message: Vec<u8>,
-    /// `None` if the answer is not a readable LDAPResult.
-    pub(super) verdict: Option<Verdict>,
-    /// The configured name of the server that answered.
-    pub(super) upstream: Arc<str>,
-    /// `None` for a success.
-    pub(super) refused_at: Option<(Arc<Target>, Arc<Address>)>,
-    pub(super) account: Account,
-    /// The number of this bind among those of the worker. A client shares only connections that logged in no earlier
-    /// than it did.
-    pub(super) serial: Serial,
-}
-
-impl Answer {
-    pub(super) fn take_outcome(&mut self) -> Outcome {
-        let upstream = self.upstream.clone();
-        self.verdict.take().map_or(Outcome::Fault, |verdict| Outcome::Verdict { verdict, upstream })
-    }
-}
 
 impl BindExchange<'_> {
     /// Sends the bind to a directory, at most once, and returns the answer.

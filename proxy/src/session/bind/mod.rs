@@ -3,6 +3,7 @@
 //! Three guarantees: the session is anonymous before the client gets an answer, a bind is sent to a directory at most
 //! once, and the directory's verdict is recorded even if the client has disconnected.
 
+mod answer;
 mod connection;
 mod controls;
 mod decide;
@@ -21,8 +22,8 @@ use bindproxy_core::stats::Failed;
 use bindproxy_core::store::Verdict;
 use rand::RngExt;
 
+use self::answer::Answer;
 use self::decide::FlowDriver;
-use self::forward::Answer;
 pub use self::plan::BindPlan;
 pub(super) use self::report::BindReport;
 use super::link::Login;

@@ -8,7 +8,7 @@ use bindproxy_core::store::{Credential, NameKey, PolicyError, Verdict, VerdictCl
 use bindproxy_core::time::ProcessTick;
 use tracing::level_filters::LevelFilter;
 
-use super::forward::Answer;
+use super::answer::Answer;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::code;
 use crate::gate::NewStop;

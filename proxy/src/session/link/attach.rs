@@ -80,6 +80,7 @@ impl UpstreamLink {
             }
         }
         self.detach(&worker.pool, operations);
+        self.is_just_attached = true;
         if let Some(dedicated) = &mut self.dedicated {
             self.attached = Some(dedicated.attach(worker, Need::Anonymous).await?);
             return Ok(());

@@ -9,7 +9,6 @@ use bindproxy_core::store::Verdict;
 
 use super::UpstreamLink;
 use super::login::{Layer, Login};
-use super::standby::Placement;
 use crate::codec::bind::Bind;
 use crate::metrics::OwnReason;
 use crate::session::state::Operations;
@@ -23,7 +22,7 @@ use crate::worker::Worker;
 impl UpstreamLink {
     /// Attaches a connection for the bind of a session that has none.
     pub async fn attach_for_bind(&mut self, worker: &Worker, need: Need) -> Result<(), CheckoutError> {
-        self.placement = Placement::Usual;
+        self.is_testing_standby = false;
         self.attached = Some(match &mut self.dedicated {
             Some(dedicated) => dedicated.attach(worker, need).await?,
             None => Attachment::Own(worker.pool.checkout(need, self.last_server.as_deref()).await?, None),

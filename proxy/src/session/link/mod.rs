@@ -21,7 +21,6 @@ use self::dedicated::Dedicated;
 pub use self::handles::OwnConnection;
 pub use self::login::{Layer, Login};
 use self::paging::Paging;
-use self::standby::Placement;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::server::TargetState;
 
@@ -35,7 +34,10 @@ pub struct UpstreamLink {
     /// The server of the connection that the session gave up last.
     last_server: Option<Arc<TargetState>>,
     paging: Paging,
-    placement: Placement,
+    /// True from the checkout of a connection until its first request is sent.
+    is_just_attached: bool,
+    /// True if the connection was checked out to test a standby.
+    is_testing_standby: bool,
     /// True once the client has paged, read slowly or needed a connection of its own. It would hold others up on a
     /// shared connection, so when connections run short, other sessions are asked to share first.
     shares_last: bool,
@@ -54,7 +56,8 @@ impl UpstreamLink {
             dedicated: (!reuses_connections).then(Box::default),
             last_server: None,
             paging: Paging::default(),
-            placement: Placement::Usual,
+            is_just_attached: false,
+            is_testing_standby: false,
             shares_last: false,
             has_written: false,
         }
@@ -73,6 +76,13 @@ impl UpstreamLink {
     #[inline]
     pub fn has_own_connection(&self) -> bool {
         matches!(self.attached, Some(Attachment::Own(..)))
+    }
+
+    /// Returns true if the pool has chosen the connection for the next request. If the session asked for a better one,
+    /// it could get the same again, for ever.
+    #[inline]
+    pub fn is_just_attached(&self) -> bool {
+        self.is_just_attached
     }
 
     /// Returns whether the client has only a part of the directory's last message.

@@ -15,7 +15,7 @@ impl UpstreamLink {
     /// Notes a request that is about to be sent on the attached connection.
     #[inline]
     pub fn note_forwarded(&mut self, request: &[u8], peek: &Peek, class: Class, now: ProcessTick) {
-        self.end_final_placement();
+        self.is_just_attached = false;
         if class != Class::Shared {
             self.share_last();
             if edit::has_control(request, peek, oid::PAGED_RESULTS) {

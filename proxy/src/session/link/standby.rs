@@ -6,28 +6,18 @@ use crate::codec::op;
 use crate::upstream::attachment::Attachment;
 use crate::worker::Worker;
 
-/// How the attached connection was chosen.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Placement {
-    #[default]
-    Usual,
-    /// No standby could be tested, so the next request must use this connection. Otherwise it would never be sent.
-    Final,
-    AtTestedStandby,
-}
-
 impl UpstreamLink {
     /// Returns true if the session should give up its connection, so that this request tests a standby.
     #[inline]
     pub fn is_due_to_test_standby(&self, worker: &Worker, peek: &Peek) -> bool {
         self.attached.as_ref().is_some_and(|attached| !attached.address().is_healthy())
-            && self.placement == Placement::Usual
+            && !self.is_testing_standby
             && self.may_test_with(peek)
             && worker.pool.routing.standby_for_searches().is_some()
     }
 
     pub fn is_testing_standby(&self) -> bool {
-        self.placement == Placement::AtTestedStandby && self.login.is_anonymous()
+        self.is_testing_standby && self.login.is_anonymous()
     }
 
     fn may_test_with(&self, peek: &Peek) -> bool {
@@ -36,7 +26,7 @@ impl UpstreamLink {
 
     /// Attaches a connection to the standby if this request is to test it. The session must have no connection.
     pub(super) async fn attach_to_standby(&mut self, worker: &Worker, peek: &Peek) -> bool {
-        self.placement = Placement::Final;
+        self.is_testing_standby = false;
         if !worker.pool.routing.has_server_that_looks_empty() || !self.may_test_with(peek) {
             return false;
         }
@@ -45,14 +35,7 @@ impl UpstreamLink {
             return false;
         }
         self.attached = Some(Attachment::Own(own, None));
-        self.placement = Placement::AtTestedStandby;
+        self.is_testing_standby = true;
         true
-    }
-
-    #[inline]
-    pub(super) fn end_final_placement(&mut self) {
-        if self.placement == Placement::Final {
-            self.placement = Placement::Usual;
-        }
     }
 }

@@ -364,7 +364,10 @@ impl AddressHealth {
         if let Some(checked) = self.last_checked().filter(|_| login.is_some()) {
             self.last_worked = checked;
         }
-        if let Some((name, view)) = login.zip(self.answered_view()).filter(|_| self.awaits_proof()) {
+        // If the last check got no answer, the server may have been filled since it denied its entries. It would then
+        // pass for one that hides them, and keep its clients if it is emptied again.
+        let has_just_denied = self.last_checks.as_ref().is_some_and(|it| it.latest.seen.denies_something());
+        if let Some((name, view)) = login.zip(self.answered_view()).filter(|_| has_just_denied && self.awaits_proof()) {
             self.proof = self.proof.after_login(name, view);
         }
     }

@@ -27,7 +27,9 @@ pub struct CanaryLogins {
     writers: Vec<NameHash>,
     /// When the last canary login failed, and how long the next one has to wait.
     last_failure: Option<(ProcessTick, Duration)>,
-    /// The negative cache does not learn from a canary login, so an old password could otherwise lock its account.
+    /// When any test of the server has last failed.
+    last_failed_test: Option<ProcessTick>,
+    /// These logins do not test the server again. The negative cache does not keep every rejection.
     rejected: VecDeque<LoginHash>,
 }
 
@@ -60,10 +62,21 @@ impl CanaryLogins {
     /// Notes that the server has answered a canary login, and still looks empty. Those that fail together count as one.
     pub fn fail(&mut self, now: ProcessTick) {
         self.writers.clear();
+        self.note_failed_test(now);
         if self.is_due(now) {
             let backoff = self.last_failure.map_or(FIRST_BACKOFF, |(_, backoff)| MAX_BACKOFF.min(2 * backoff));
             self.last_failure = Some((now, backoff));
         }
+    }
+
+    pub fn note_failed_test(&mut self, now: ProcessTick) {
+        self.last_failed_test = Some(now);
+    }
+
+    /// The server with the lowest value is tested next. Otherwise, an incomplete standby would take all tests from a
+    /// complete one.
+    pub fn last_failed_test(&self) -> Option<ProcessTick> {
+        self.last_failed_test
     }
 
     fn is_due(&self, now: ProcessTick) -> bool {

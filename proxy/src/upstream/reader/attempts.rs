@@ -87,9 +87,10 @@ pub(super) struct Attempts {
     forgotten_after: Option<Duration>,
     /// For each group, how often a refusal that may have counted has ended.
     retries: [u32; 2],
-    /// The addresses whose rejection a change of the servers has ended. Each gets that chance once, or DNS records that
+    /// The addresses that get no new attempt when they take over, see [`Self::follow_servers`]. One that has accepted the
+    /// password before is not behind: the password was changed. And each gets that chance only once, or DNS records that
     /// rotate would lock the account at a replica that stays behind.
-    promoted: HashSet<String>,
+    not_behind: HashSet<String>,
     /// Set if the servers have changed since another member may have tried this password.
     moved_to: Option<ServerSet>,
     /// Set if a reload has changed the servers while the old ones accepted this password.
@@ -141,9 +142,18 @@ impl Attempts {
     }
 
     /// Returns true if servers have accepted the password, but none of them is among `places`.
-    pub(super) fn is_accepted_only_outside(&self, places: &HashSet<String>) -> bool {
+    fn is_accepted_only_outside(&self, places: &HashSet<String>) -> bool {
         let mut accepting = self.last.iter().filter(|(_, (answer, _))| matches!(answer, Answer::Accepted)).peekable();
         accepting.peek().is_some() && accepting.all(|(server, _)| !places.contains(address_of(server)))
+    }
+
+    /// Like [`Self::rejections_at`], without those that end if `places` become the servers.
+    pub(super) fn lasting_rejections_at(&self, places: &HashSet<String>) -> Vec<(Arc<str>, Refusal)> {
+        let mut rejections = self.rejections_at(places);
+        if self.is_accepted_only_outside(places) {
+            rejections.retain(|(server, _)| self.not_behind.contains(address_of(server)));
+        }
+        rejections
     }
 
     /// Gives a standby another attempt if it takes over from the servers that accept the password. It may have been
@@ -157,7 +167,7 @@ impl Attempts {
             let Answer::MayHaveCounted(refusal, groups) = *answer else { continue };
             let is_promoted =
                 is_demoted && preferred.contains(address_of(server)) && !groups[Group::Preferred as usize];
-            if (is_removed || is_promoted) && self.promoted.insert(address_of(server).to_owned()) {
+            if (is_removed || is_promoted) && self.not_behind.insert(address_of(server).to_owned()) {
                 *answer = Answer::Ended(refusal);
                 used = [0, 1].map(|group| used[group] || groups[group]);
             }
@@ -313,6 +323,9 @@ impl Attempts {
             Some(_) | None => [false; 2],
         };
         groups[group as usize] = true;
+        if self.accepted_by.contains(server) {
+            self.not_behind.insert(address_of(server).to_owned());
+        }
         self.note(server, Answer::MayHaveCounted(refusal, groups), now)
     }
 
@@ -498,6 +511,17 @@ mod tests {
                 assert_eq!(permission == LoginPermission::WithLease, is_allowed, "{all:?} {preferred}");
             }
         }
+    }
+
+    #[test]
+    fn a_changed_password_gets_no_attempt_when_a_server_is_removed_that_has_not_rejected_it_yet() {
+        let mut attempts = Attempts::default();
+        attempts.accepted(&"a 1".into(), ProcessTick(0));
+        attempts.accepted(&"b 2".into(), ProcessTick(0));
+        attempts.refused(&"b 2".into(), wrong(), Some(Others), ProcessTick(1));
+        let places = HashSet::from(["2".to_owned()]);
+        attempts.follow_servers(&places, &places);
+        assert_eq!(attempts.permission("b 2", Preferred, ProcessTick(2)), LoginPermission::Refused(wrong()));
     }
 
     fn accepted_at_old(moved_to: Option<ServerSet>) -> Attempts {

@@ -73,9 +73,11 @@ impl<'a> ServerChange<'a> {
 
     /// Returns the rejections of `account` that still hold after the change.
     fn rejections(&self, account: &ReaderAccount) -> Vec<(Arc<str>, Refusal)> {
-        let attempts = account.attempts.lock();
-        let holds = self.has_credentials_of(account) && !attempts.is_accepted_only_outside(&self.places);
-        if holds { attempts.rejections_at(&self.places) } else { Vec::new() }
+        if self.has_credentials_of(account) {
+            account.attempts.lock().lasting_rejections_at(&self.places)
+        } else {
+            Vec::new()
+        }
     }
 }
 

@@ -56,17 +56,21 @@ impl Routing {
         if !fails_anyway || bind.method() != Method::Password {
             return None;
         }
-        let found = targets.iter().find(|target| {
+        let candidates = targets.iter().filter(|target| {
             let state = &target.state;
             let may_have_users = state.addresses.listed().iter().any(|it| it.health().may_have_users());
             state.only_lacks_entries() && may_have_users && !state.health().canary_logins.has_rejected(hash_of(bind))
         });
-        found.cloned()
+        candidates.min_by_key(|target| target.state.health().canary_logins.last_failed_test()).cloned()
     }
 
     /// Returns a server that lacks only its `contextCSN`, if an anonymous search would fail at all others.
     pub fn standby_for_searches(&self) -> Option<Arc<Target>> {
         self.targets.borrow().standby_for_searches(self.now()).cloned()
+    }
+
+    pub fn report_empty_test_search(&self, target: &Target) {
+        target.state.change_health(|health| health.canary_logins.note_failed_test(self.now()));
     }
 
     /// Returns true if the server shows anonymous clients the entry of a bind that it has just rejected.

@@ -88,7 +88,7 @@ impl Routing {
     #[inline]
     pub fn is_revoked<'r>(&self, route: impl FnOnce() -> Option<&'r Route>) -> bool {
         let targets = self.targets.borrow();
-        targets.removal == Removal::AtOnce && route().is_some_and(|route| !removed_servers::is_allowed(route, &targets))
+        targets.removal == Removal::AtOnce && route().is_some_and(|route| !removed_servers::is_listed(route, &targets))
     }
 
     /// Reads the rootDSE on a session's idle connection if its server fails the health checks, and a test is due. A

@@ -160,6 +160,11 @@ impl TargetState {
             && self.addresses.listed().iter().all(|it| it.lacks_entries())
     }
 
+    /// Returns true if an address responds, and lacks only its `contextCSN`.
+    pub fn may_be_complete(&self) -> bool {
+        self.addresses.listed().iter().any(|address| address.health().may_be_complete())
+    }
+
     /// Returns true if the server was sick when it last answered, whether it is up or not. An empty replica that stops
     /// answering for a moment must not move up from the sick servers to those that are down, which are tried first.
     pub fn was_last_seen_sick(&self) -> bool {

@@ -93,6 +93,7 @@ impl Disturbance {
                     let starting = clock.elapsed();
                     forwarder.set(State::Open);
                     events.starts.push(starting..clock.elapsed());
+                    events.returns.extend((all == 1).then_some(starting));
                     sleep(Duration::from_secs(1));
                 }
             }

@@ -18,6 +18,8 @@ const LONG_SILENCE: Duration = Duration::from_secs(10);
 pub(super) const STANDBY_WAIT: Duration = Duration::from_millis(3_500);
 /// A refused writer that never pauses is disconnected after 5 s, at the next of the sweeps that come every second.
 const BUSY_WRITER_WAIT: Duration = Duration::from_secs(8);
+/// The port is open within this time after the only server has returned.
+const REOPENING: Duration = Duration::from_secs(1);
 
 /// What has happened to the servers. Times count from the start of the test's day.
 #[derive(Debug, Default)]
@@ -26,6 +28,8 @@ pub(super) struct Events {
     pub(super) stops: Vec<Range<Duration>>,
     /// The moments in which a port has opened or closed.
     pub(super) starts: Vec<Range<Duration>>,
+    /// The moments at which the only server has opened its port again.
+    pub(super) returns: Vec<Duration>,
     /// The times in which one server answered nothing beside a healthy one.
     pub(super) lone_silences: Vec<Range<Duration>>,
     /// The times in which no server answered.
@@ -52,6 +56,8 @@ pub(super) enum Verdict {
     TimedOutInPause,
     /// A single proxy takes no connections while it restarts.
     ProxyAway,
+    /// The port stays closed until a probe has found that the only server is back.
+    PortStillClosed,
     /// A client that was sent to the read-only standby while the primary was away has its first write refused. If it never
     /// pauses, so are the next ones, until it is disconnected.
     FirstWriteAtStandby,
@@ -97,6 +103,8 @@ pub(super) fn judge(round: &Round, events: &Events, has_checks: bool) -> Verdict
         Verdict::FirstWriteAtStandby
     } else if proxied.result == Err(Fault::Disconnected) && events.proxy_away.iter().any(overlaps) {
         Verdict::ProxyAway
+    } else if proxied.was_refused && events.returns.iter().any(|at| (*at..*at + REOPENING).contains(&began)) {
+        Verdict::PortStillClosed
     } else if events.total_silences.iter().any(is_cause_of_timeout) {
         Verdict::TimedOutInPause
     } else if events.stops.iter().any(overlaps) {

@@ -49,6 +49,8 @@ pub(super) enum Fault {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Outcome {
     pub(super) result: Result<(), Fault>,
+    /// True if the client could not connect.
+    pub(super) was_refused: bool,
     /// Since the start of the test's day.
     pub(super) ended: Duration,
     /// How long the new login took, if the client had lost its connection.
@@ -84,6 +86,7 @@ struct Client {
     connection: Option<Connection>,
     login: Range<Duration>,
     failures: u32,
+    was_refused: bool,
 }
 
 impl Twins {
@@ -98,6 +101,7 @@ impl Twins {
             connection: None,
             login: Range::default(),
             failures: 0,
+            was_refused: false,
         };
         Self { habit, direct: client(servers.to_vec(), "person-0"), proxied: client(vec![proxy.clone()], &person) }
     }
@@ -146,7 +150,8 @@ impl Client {
         }
         self.failures += u32::from(result.is_err());
         let Range { start: connected, end: logged_in } = self.login;
-        Outcome { result, ended: clock.elapsed(), new_login, had_failed, connected, logged_in, failures: self.failures }
+        let (ended, failures, was_refused) = (clock.elapsed(), self.failures, self.was_refused);
+        Outcome { result, was_refused, ended, new_login, had_failed, connected, logged_in, failures }
     }
 
     /// Fails if there is no connection, or if it has ended since the last request.
@@ -163,6 +168,7 @@ impl Client {
 
     fn log_in(&mut self) -> Result<(), Fault> {
         self.connection = self.servers.iter().find_map(|server| server.try_connect().ok());
+        self.was_refused = self.connection.is_none();
         let logged_in = self.call(&request::bind(&self.dn, RIGHT), &[]);
         logged_in.map(drop).inspect_err(|_| self.connection = None)
     }

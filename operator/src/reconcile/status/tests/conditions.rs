@@ -293,8 +293,8 @@ fn upstreams_healthy_gives_the_common_cause_or_else_the_extent_of_an_outage() {
     let full = Case::healthy().with_pod(1, |pod| edit_answer(pod, |answer| answer.upstreams[1].reason = HeldByClients));
     assert_eq!(
         message(&full, ConditionType::UpstreamsHealthy),
-        "dc2: in 1 of 3 pods, logged-in clients hold every connection; other clients can log in, but their next \
-         request fails with busy (51); raise spec.upstreamPolicy.maxConnectionsPerPod"
+        "dc2: in 1 of 3 pods, logged-in clients hold every connection; other clients can log in, but are \
+         disconnected at their next request; raise spec.upstreamPolicy.maxConnectionsPerPod"
     );
     let case = Case::healthy().with_pod(1, |pod| {
         let text = "not accepted; write one as tls.certificateFile, with tls.keyFile, and its authority as tls.caFile";

@@ -1,0 +1,40 @@
+//! The directory's answer to a bind.
+
+use std::sync::Arc;
+
+use bindproxy_core::store::{Outcome, Verdict};
+
+use crate::upstream::server::Target;
+use crate::upstream::server::addresses::Address;
+use crate::upstream::shared::queue::Serial;
+
+pub(super) struct Answer {
+    pub(super) message: Vec<u8>,
+    /// `None` if the answer is not a readable LDAPResult.
+    pub(super) verdict: Option<Verdict>,
+    /// The configured name of the server that answered.
+    pub(super) upstream: Arc<str>,
+    /// `None` for a success.
+    pub(super) refused_at: Option<(Arc<Target>, Arc<Address>)>,
+    pub(super) account: Account,
+    /// The number of this bind among those of the worker. A client shares only connections that logged in no earlier
+    /// than it did.
+    pub(super) serial: Serial,
+}
+
+impl Answer {
+    pub(super) fn take_outcome(&mut self) -> Outcome {
+        let upstream = self.upstream.clone();
+        self.verdict.take().map_or(Outcome::Fault, |verdict| Outcome::Verdict { verdict, upstream })
+    }
+}
+
+/// What is known about the account at the server that has answered a bind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Account {
+    /// Nothing suggests that the server lacks it.
+    Assumed,
+    /// The server may be incomplete, but it has this account.
+    Shown,
+    InDoubt,
+}
