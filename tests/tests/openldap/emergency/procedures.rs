@@ -36,7 +36,7 @@ fn follow_all(mut host: Host, site: &Site, user: &str) {
     enable_debug_logging(&host, &dn);
     flush(&host, &site.slapd, user);
     bypass(&host, &site.slapd, &dn, "old", INVALID_CREDENTIALS);
-    remove_the_server(&mut host, &site.slapd, &dn);
+    remove_the_server(&host, &site.slapd, &dn);
 }
 
 fn start(host: &mut Host) {
@@ -101,10 +101,10 @@ fn bypass(host: &Host, slapd: &Slapd, dn: &str, password: &str, result: u32) {
     assert_eq!(slapd.binds(dn), before + 2);
 }
 
-/// The replacement is unreachable, which is the case that a forced reload does not cover.
-fn remove_the_server(host: &mut Host, slapd: &Slapd, dn: &str) {
+/// The replacement is unreachable, so an ordinary reload would wait.
+fn remove_the_server(host: &Host, slapd: &Slapd, dn: &str) {
     let section = Section::of("operations.md", "Removing a compromised server");
-    let [check, status] = section.blocks("sh")[..] else { panic!("the procedure has changed") };
+    let [reload] = section.blocks("sh")[..] else { panic!("the procedure has changed") };
     let mut client = host.endpoint().connect();
     assert_eq!(client.bind(dn, RIGHT), SUCCESS);
 
@@ -112,9 +112,8 @@ fn remove_the_server(host: &mut Host, slapd: &Slapd, dn: &str) {
     let compromised = if is_from_init { slapd.ldaps() } else { slapd.endpoint() }.socket_address().port();
     let replacement = ports::free_address().port();
     host.replace(&format!("port: {compromised}"), &format!("port: {replacement}"));
-    host.run(check);
-    host.restart();
-    let listed = host.run(status);
+    host.run(reload);
+    let listed = host.run(section.quoted("bindproxy status"));
     assert!(listed.contains(&format!(":{replacement} ")) && !listed.contains(&format!(":{compromised} ")), "{listed}");
 
     let _ = client.try_send(&request::message(9, &request::password_modify(None, Some(RIGHT), "new")));
