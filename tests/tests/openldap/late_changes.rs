@@ -19,7 +19,7 @@ fn a_password_that_a_transaction_sets_works_from_the_commit_on() {
     assert_eq!(["new", "stale"].map(|password| login(&front, &dn, password)), [49; 2]);
     transaction.end(true);
     assert_eq!(["new", "stale", "stale"].map(|password| login(&front, &dn, password)), [0, 49, 49]);
-    assert_eq!(slapd.refused_binds(&dn), 3, "the new password once, and the stale one before and after the change");
+    assert_eq!(slapd.binds(&dn), 4, "each password once before the commit, and once after it");
 }
 
 #[test]
