@@ -4,6 +4,7 @@ use bindproxy_directory::{Behaviour, Hold, Match};
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::{begin_login, login};
 use bindproxy_tests::lab::plan::Plan;
+use bindproxy_tests::stale_device::try_login;
 use bindproxy_tests::wait::{self, Stopwatch};
 
 use crate::fixture::{PATIENT, SOON, dn, scripted_directory};
@@ -83,27 +84,27 @@ fn binds_are_answered_while_the_owner_of_their_names_hangs() {
     try_all(&lab, 2 * NAMES..3 * NAMES);
 }
 
-/// With `coordination: Strict` nobody asks the directory without the owner's leave: 51 (busy) instead.
+/// With `coordination: Strict` no member forwards a bind without the coordinating member. It disconnects the client.
 #[test]
 fn nobody_goes_on_without_the_owner_when_that_is_forbidden() {
     const NAMES: usize = 60;
     let directory = scripted_directory(NAMES);
     let mut lab = Lab::start(&Plan::new(3, directory.addr()).coordination("Strict"));
     lab.pod_mut(2).freeze();
-    let mut busy = 0;
+    let mut disconnected = 0;
     for number in 0..NAMES {
-        let (code, _) = login(lab.pod(number % 2), &dn(number), "stale");
+        let code = try_login(&lab.pod(number % 2).endpoint(), &dn(number), "stale");
         let asked = directory.binds(&dn(number));
         match code {
-            49 => assert_eq!(asked, 1),
-            51 => {
-                assert_eq!(asked, 0, "told to be busy, and asked all the same");
-                busy += 1;
+            Some(49) => assert_eq!(asked, 1),
+            None => {
+                assert_eq!(asked, 0, "the bind got no answer, but it was forwarded");
+                disconnected += 1;
             }
-            other => panic!("{other}"),
+            Some(other) => panic!("{other}"),
         }
     }
-    assert!(busy > 0, "the binds waited until the owner was given up");
+    assert!(disconnected > 0, "the binds waited until the owner was given up");
     wait_until_one_of_three_is_given_up(&lab);
     for number in 0..NAMES {
         assert_eq!(login(lab.pod(number % 2), &dn(number), "stale").0, 49);

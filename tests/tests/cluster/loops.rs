@@ -58,7 +58,7 @@ fn a_loop_through_another_member_is_detected_and_ends_when_dns_is_corrected() {
     for number in [0, 1] {
         wait::until_true("the loop is known", Duration::from_secs(40), || {
             let mut client = lab.pod(number).endpoint().connect();
-            client.bind(&dn, "right");
+            client.try_bind(&dn, "right");
             bound.push(client);
             let came = [0, 1].map(|pod| accepted(&lab, pod) - before[pod]);
             assert!(came.iter().all(|&connections| connections < MAX_CONNECTIONS), "{came:?} connections");

@@ -170,7 +170,7 @@ fn clients_in_the_queue_of_a_pod_that_stops_get_an_answer_or_an_orderly_end() {
     lab.pod_mut(0).thaw();
     for mut connection in queued {
         let frame = connection.try_frame().expect("no reset");
-        assert!(frame.as_ref().is_none_or(|frame| frame.message_id() == 0 || frame.code() == 49), "{frame:?}");
+        assert!(frame.as_ref().is_none_or(|frame| frame.code() == 49), "{frame:?}");
     }
     assert_eq!(lab.pod_mut(0).wait_for_end(SOON).code(), Some(0));
 }

@@ -8,7 +8,7 @@ use bindproxy_tests::directory_server_389::{DirectoryServer389, PEOPLE};
 use bindproxy_tests::front;
 use bindproxy_tests::reading::Reading;
 use bindproxy_tests::scratch::Scratch;
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::try_login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::accounts::add_rule;
@@ -50,13 +50,13 @@ fn accounts_are_protected_again_after_an_import_and_a_reindex() {
         let mut answers = std::collections::BTreeSet::new();
         run_task(&server, kind, &[field], || {
             let error = reading.explain(&guessed)["error"].to_string();
-            answers.insert((login(&reading.proxy.endpoint(), &alice, "right"), error));
+            answers.insert((try_login(&reading.proxy.endpoint(), &alice, "right"), error));
         });
         println!("during the {kind}: {answers:#?}");
         wait::until_true("a read", 6 * PATIENCE, is_read);
         wait::until_true("her login", 6 * PATIENCE, || {
             sleep(Duration::from_millis(1_100));
-            login(&reading.proxy.endpoint(), &alice, "right") == 0
+            try_login(&reading.proxy.endpoint(), &alice, "right") == Some(0)
         });
     }
     reading.guess(&guessed, 20);

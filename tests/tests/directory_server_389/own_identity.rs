@@ -6,6 +6,7 @@ use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::Change;
 use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::stale_device::try_login;
 
 #[test]
 fn the_proxys_certificate_logs_no_client_in() {
@@ -44,9 +45,9 @@ fn the_proxys_certificate_logs_no_client_in() {
     server.modify("cn=config", &[(Change::Replace, "nsslapd-force-sasl-external", &[b"on"])]);
     assert_eq!(upstream.connect().bind(&dn, "any password"), 0, "the premise");
     let proxy = Configuration::in_front_of(&upstream).start();
-    let refused = proxy.endpoint().connect().bind(&dn, "any password");
+    let refused = try_login(&proxy.endpoint(), &dn, "any password");
     let status = proxy.get("/statusz").unwrap().1;
     server.modify("cn=config", &[(Change::Replace, "nsslapd-force-sasl-external", &[b"off"])]);
-    assert_eq!(refused, 52);
+    assert_eq!(refused, None);
     assert!(status.contains("OwnIdentity") && status.contains("nsslapd-force-sasl-external"), "{status}");
 }

@@ -14,7 +14,7 @@ use crate::directory::Directory;
 /// The address of direct clients. That of the proxy is 127.0.0.1.
 pub const DIRECT_SOURCE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 
-/// Longer than the proxy waits for the directory, so that its own answer is seen.
+/// Longer than the proxy waits for the directory, so that the proxy gives up first.
 const ANSWER_LIMIT: Duration = Duration::from_secs(40);
 
 /// How often, at most, a proxy that is as good as the direct path is called worse.

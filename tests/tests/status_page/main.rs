@@ -15,7 +15,7 @@ use std::net::SocketAddr;
 use bindproxy_tests::ports;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::slapd::Slapd;
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 /// The password that a device of alice still sends.
@@ -62,7 +62,7 @@ impl Fixture {
             [self.slapd.endpoint().socket_address(), ports::free_address()].map(|it| format!("port: {}", it.port()));
         self.proxy.write_text(&std::fs::read_to_string(self.proxy.file()).unwrap().replace(&open, &closed));
         self.proxy.reload();
-        wait::until_true("the reload", PATIENCE, || login(&self.proxy.endpoint(), &self.alice, "new") == 52);
+        wait::until_true("the reload", PATIENCE, || try_login(&self.proxy.endpoint(), &self.alice, "new").is_none());
     }
 
     fn url(&self, path: &str) -> String {

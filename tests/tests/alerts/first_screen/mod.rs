@@ -154,9 +154,11 @@ fn the_first_screen_shows_what_a_phone_a_guesser_and_a_locked_account_have_cause
     }
     viewers.iter().for_each(Viewer::assert_every_panel_shows_the_proxy);
 
+    let mut connected = site.front.connect();
+    assert_eq!(connected.who_am_i(), "");
     site.slapd.stop();
     proxy.wait_for_gauge("bindproxy_upstream_up", &[], 0.0);
-    assert_eq!(login(&site.front, &Slapd::dn("alice"), "right"), 52);
+    assert_eq!(connected.try_bind(&Slapd::dn("alice"), "right"), None);
     // The proxy notices only at its next survey that it cannot read the policy any more.
     truth.remove("Safe from an old password");
     truth.extend([("Directory servers down", shown(1, "red")), ("Binds with an error", shown(1, "orange"))]);

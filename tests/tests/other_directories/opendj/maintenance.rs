@@ -74,7 +74,8 @@ fn at_two_servers_and_three_members_every_owner_is_in_within_a_minute() {
     });
     wait::until_true("the reads", PATIENCE, || members.iter().all(|member| is_read(member, &owners[0])));
     settle();
-    let is_in = |number: usize| login_from(OWNER, &members[number % 3].endpoint(), &owners[number], RIGHT) == 0;
+    let is_in =
+        |number: usize| members[number % 3].endpoint().connect_from(OWNER).try_bind(&owners[number], RIGHT) == Some(0);
     // The proxies know the passwords of half of the owners.
     assert!((0..6).all(is_in));
 

@@ -2,7 +2,7 @@
 
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::reading::ask;
-use bindproxy_tests::stale_device::login;
+use bindproxy_tests::stale_device::{login, try_login};
 
 use super::site::{RIGHT, Site, json, wait_for_log};
 
@@ -25,7 +25,7 @@ fn after_another_result_1_no_password_is_sent_blindly() {
     let configuration = site.reading(site.hosts(&[(0, "")])).section("softLockout", "reserve: 2");
     let proxy = configuration.section("upstreamPolicy", "requestTimeoutSeconds: 5").start();
     site.domain.windows().broken_base = Some(dn.clone());
-    assert_eq!(login(&proxy.endpoint(), &dn, "guess"), 51);
+    assert_eq!(try_login(&proxy.endpoint(), &dn, "guess"), None);
     assert_eq!(site.domain.binds(&dn), [0; 3]);
 }
 
