@@ -11,7 +11,7 @@ INVALID_CREDENTIALS=49
 # configure [SED-SCRIPT]: writes the usual configuration, with these changes.
 configure() {
   sed "${1:-}" >"$CONFIG.new" <<'YAML'
-listeners: [{name: ldap, address: "127.0.0.1:389", whenDown: Refuse}]
+listeners: [{name: ldap, address: "127.0.0.1:389"}]
 upstreams: [{name: ldap1, host: 127.0.0.1, port: 10389}]
 cache: {ttlSeconds: 900, keyFile: hash.key, stateFile: /var/lib/bindproxy/failures}
 admin: {address: "127.0.0.1:9390", tokenFile: admin.token}
@@ -127,9 +127,14 @@ another_user_cannot_reload() {
   [[ $output == *'Permission denied'* ]]
 }
 
-it_starts_during_an_outage() {
+it_starts_during_an_outage_and_opens_its_port_afterwards() {
   configure s/10389/10398/
   systemctl restart bindproxy
+  timeout 30 bash -c 'while true 2>/dev/null </dev/tcp/127.0.0.1/389; do sleep 0.1; done'
+  configure
+  systemctl reload bindproxy
+  timeout 30 bash -c 'until true 2>/dev/null </dev/tcp/127.0.0.1/389; do sleep 0.1; done'
+  log_in right
 }
 
 a_member_that_finds_no_other_starts_with_a_warning() {
@@ -261,7 +266,7 @@ tests=(
   a_refused_reload_fails_with_its_cause_and_logins_go_on
   a_reload_needs_neither_the_token_nor_the_admin_port
   another_user_cannot_reload
-  it_starts_during_an_outage
+  it_starts_during_an_outage_and_opens_its_port_afterwards
   a_member_that_finds_no_other_starts_with_a_warning
   a_copy_of_the_unit_reloads_its_own_proxy
   a_restart_fails_if_only_other_members_reach_the_directory

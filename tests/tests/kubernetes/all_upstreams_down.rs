@@ -13,8 +13,8 @@ fn outage() -> Duration {
     lasting(Duration::from_secs(10), Duration::from_secs(300))
 }
 
-/// Clients hear 52 and never 49, but what is known to be wrong is refused all the same. The pods stay in their Service, and
-/// serve again when a directory does.
+/// The LDAP port closes, and no login gets a result. Clients that are still connected get cached rejections. The pods stay
+/// in their Service, and serve again when a directory does.
 #[test]
 fn cached_refusals_go_on_and_pods_stay_ready_during_an_outage() {
     with_namespace("all-down", |namespace| {
@@ -51,7 +51,7 @@ fn cached_refusals_go_on_and_pods_stay_ready_during_an_outage() {
             (told && down && status.upstream_summary.as_deref() == Some("0/2")).then_some(())
         };
         let logins = Clients::at(targets.clone(), &person, "right").count(4).connecting_anew().start();
-        let guesses = Clients::at(targets, &person, "wrong").count(2).connecting_anew().start();
+        let guesses = Clients::at(targets.clone(), &person, "wrong").count(2).connecting_anew().start();
         proxies.until("the status to tell", PATIENCE, all_down);
         figures::record_seconds("all upstreams down: until the status tells", watch.elapsed());
         proxies.until("the end of the outage", outage() + PATIENCE, || {
@@ -61,9 +61,14 @@ fn cached_refusals_go_on_and_pods_stay_ready_during_an_outage() {
         });
         proxies.condition("Ready", "True");
         assert!(all_down().is_some(), "the status at the end of the outage");
+        for target in targets {
+            assert_eq!(login(target, &person, "right"), Outcome::Refused, "at {target}");
+        }
         for log in [logins.stop(), guesses.stop()] {
             println!("{log}");
-            log.expect_only(52);
+            let outcomes = log.outcomes();
+            assert!(outcomes.contains_key(&Outcome::Refused), "{log}");
+            assert!(outcomes.keys().all(|outcome| matches!(outcome, Outcome::Refused | Outcome::Ended)), "{log}");
         }
         let made = storm.log().len();
         storm.until(made + 100);

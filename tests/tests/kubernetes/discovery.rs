@@ -3,6 +3,7 @@
 use k8s_openapi::api::core::v1::Pod;
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
+use bindproxy_tests::kubernetes::clients::{Outcome, login};
 use bindproxy_tests::kubernetes::{Clients, figures, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
 
@@ -64,6 +65,10 @@ fn slapd_scales_from_two_to_four_to_one_and_no_login_fails() {
         let endpoints = |labels| proxies.metric("bindproxy_upstream_endpoints", labels) as usize;
         proxies.until("two endpoints", PATIENCE, || {
             (endpoints(&[("state", "up")]) == 2 && !proxies.addresses().is_empty()).then_some(())
+        });
+        // The port was closed while DNS listed no server.
+        proxies.until("the first login", PATIENCE, || {
+            proxies.addresses().into_iter().all(|pod| login(pod, USER, "right") == Outcome::Code(0)).then_some(())
         });
         let clients = || Clients::at(proxies.addresses(), USER, "right").count(3);
         let load = [clients().connecting_anew().start(), clients().start()];

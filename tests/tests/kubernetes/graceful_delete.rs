@@ -69,12 +69,12 @@ fn nothing_in_flight_is_lost() {
         load.until(made + 2 * PEOPLE);
         let log = load.stop();
         println!("{log}");
-        // Neither 49 nor 52 is among the answers, and whoever was turned away was closed or refused before the bind was taken.
+        // Every answer is a success, and a client was closed or refused only before its bind was forwarded.
         log.expect_only(0);
         let turned_away = log.tries_before();
         assert!(!turned_away.is_empty(), "nobody was connected to the pod that went: {log}");
         for outcome in turned_away.keys() {
-            assert!(matches!(outcome, Outcome::Notice(52) | Outcome::Refused | Outcome::Ended), "{outcome} in {log}");
+            assert!(matches!(outcome, Outcome::Refused | Outcome::Ended), "{outcome} in {log}");
         }
         let answered = u64::try_from(log.len()).expect("a small number");
         assert_eq!(directory.total_binds() - before, answered, "binds that the directory answered, and {log}");

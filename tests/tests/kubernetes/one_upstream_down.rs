@@ -102,16 +102,17 @@ fn logins_fail_over_from_a_refusing_silent_slow_or_unavailable_directory() {
             });
             let watch = Stopwatch::start();
             let stale = format!("stale while {way}");
-            // What was written to dc1 ends with 52; nobody asks dc2 the same on behalf of that client.
-            let mut unavailable = 0;
+            // A bind that was sent to dc1 gets the answer of dc1 or none. The proxy does not repeat it at dc2.
+            let failure = if way == "answering-52" { Outcome::Code(52) } else { Outcome::Ended };
+            let mut failed = 0;
             proxies.until(&format!("a login while dc1 is {way}"), PATIENCE, || {
                 let outcome = login(service, ALICE, "alicepw");
-                assert!(matches!(outcome, Outcome::Code(0 | 52)), "{way}: {outcome}");
-                unavailable += u64::from(outcome == Outcome::Code(52));
+                assert!(outcome == Outcome::Code(0) || outcome == failure, "{way}: {outcome}");
+                failed += u64::from(outcome == failure);
                 (outcome == Outcome::Code(0)).then_some(())
             });
             figures::record_seconds(&format!("dc1 {way}: until a login at dc2"), watch.elapsed());
-            println!("{way}: {unavailable} logins were answered 52 before");
+            println!("{way}: {failed} logins failed before");
             told(&proxies, reasons);
             for _ in 0..20 {
                 assert_eq!(login(service, ALICE, "alicepw"), Outcome::Code(0), "{way}");
@@ -121,7 +122,7 @@ fn logins_fail_over_from_a_refusing_silent_slow_or_unavailable_directory() {
             let made = Counts::of(&first, &second);
             assert_eq!(made.wrong - counts.wrong, 1, "{way}: one stale password at one directory, once");
             assert_eq!(made.second - counts.second, 21 + 1, "{way}: what dc2 was asked");
-            assert!(made.first - counts.first <= unavailable, "{way}: what dc1 was asked");
+            assert!(made.first - counts.first <= failed, "{way}: what dc1 was asked");
             first.script(Script::clear);
             healthy(&proxies);
         }

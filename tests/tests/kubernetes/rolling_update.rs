@@ -98,7 +98,7 @@ fn a_rolling_update_under_load_fails_no_login_and_forgets_no_failure() {
         logins.expect_only(0);
         storm.expect_only(49);
         for outcome in logins.tries_before().keys().chain(storm.tries_before().keys()) {
-            assert!(matches!(outcome, Outcome::Ended | Outcome::Refused | Outcome::Notice(52)), "{outcome}");
+            assert!(matches!(outcome, Outcome::Ended | Outcome::Refused), "{outcome}");
         }
         for device in &devices {
             assert_eq!(directory.slapd.failures(device), 1, "slapd's own counter of {device} after {storm}");

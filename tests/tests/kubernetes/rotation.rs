@@ -89,7 +89,7 @@ fn the_client_certificate_for_a_directory_is_rotated_without_a_restart() {
         proxies.condition("UpstreamsHealthy", "False");
         for pod in proxies.addresses() {
             let refused = login(pod, &user, "right");
-            assert!(matches!(refused, Outcome::Code(51 | 52)), "the directory is not reached: {refused}");
+            assert!(matches!(refused, Outcome::Refused | Outcome::Ended), "the directory is not reached: {refused}");
         }
         let before = proxies.incarnations();
 

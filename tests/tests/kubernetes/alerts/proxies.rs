@@ -95,7 +95,7 @@ fn alerts_fire_for_failing_directories_and_every_panel_has_data() {
         watch.fires("BindProxyUpstreamSlow", &[("bindproxy", "narrow"), ("upstream", "dc1")]);
         watch.fires("BindProxyUpstreamQueueTimeouts", &[("bindproxy", "narrow")]);
         let log = clients.stop();
-        assert!(log.with_code(51) > 0, "some are told busy: {log}");
+        assert!(log.outcomes().contains_key(&Outcome::Ended), "some are disconnected: {log}");
     });
 }
 
