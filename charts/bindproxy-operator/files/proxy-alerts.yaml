@@ -107,7 +107,7 @@ groups:
     annotations:
       summary: '{{ $labels.namespace }}/{{ $labels.bindproxy }} cannot reach any directory server'
       description: >-
-        No pod of {{ $labels.bindproxy }} can reach a directory server, so logins with correct passwords fail with `unavailable` (52). First: run `kubectl -n
+        No pod of {{ $labels.bindproxy }} can reach a directory server, so all logins fail, and by default the LDAP ports are closed. First: run `kubectl -n
         {{ $labels.namespace }} describe bp {{ $labels.bindproxy }}`, and check the UpstreamsHealthy condition.
       runbook_url: $runbookBaseURL/BindProxyAllUpstreamsDown.md
 
@@ -123,7 +123,7 @@ groups:
     annotations:
       summary: '{{ $labels.namespace }}/{{ $labels.pod }} cannot reach any directory server, but other pods can'
       description: >-
-        Clients connected to {{ $labels.pod }} receive `unavailable` (52). The other pods are working. First: run `kubectl -n {{ $labels.namespace }} get pod
+        Logins at {{ $labels.pod }} fail, and by default its LDAP ports are closed. The other pods are working. First: run `kubectl -n {{ $labels.namespace }} get pod
         {{ $labels.pod }} -o wide`, and check the node's network and your network policies.
       runbook_url: $runbookBaseURL/BindProxyPodWithoutUpstream.md
 
@@ -266,7 +266,7 @@ groups:
     annotations:
       summary: '{{ $labels.namespace }}/{{ $labels.bindproxy }} cannot serve some requests over shared connections'
       description: >-
-        Requests are failing with `busy` (51), because they need a dedicated connection or the client reads its results too slowly. First: search the pods' logs
+        Clients are being disconnected, because they need a dedicated connection or read their results too slowly. First: search the pods' logs
         for "cannot share" to find the client and the cause.
       runbook_url: $runbookBaseURL/BindProxySharingRefusesClients.md
 
@@ -282,7 +282,7 @@ groups:
     annotations:
       summary: '{{ $labels.namespace }}/{{ $labels.bindproxy }} has run out of directory connections'
       description: >-
-        In the last 10 minutes, {{ $value | humanize }} requests failed with `busy` (51), because no connection to a directory server was free. First: increase
+        In the last 10 minutes, {{ $value | humanize }} requests failed because no connection to a directory server was free. First: increase
         spec.upstreamPolicy.maxConnectionsPerPod or spec.replicas, if the directory server can accept more connections.
       runbook_url: $runbookBaseURL/BindProxyUpstreamQueueTimeouts.md
 

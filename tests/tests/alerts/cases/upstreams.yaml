@@ -103,7 +103,7 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, upstream: dc1}
 
-- name: clients are told busy; a restart of another BindProxy is no event
+- name: requests find no free connection; a restart of another BindProxy is no event
   interval: 1m
   input_series:
   - {series: 'bindproxy_upstream_queue_timeouts_total{namespace="mail",bindproxy="corp",pod="corp-0"}', values: '0+0x4 0+1x20'}
