@@ -64,7 +64,7 @@ impl Script for Stall {
     }
 }
 
-/// ldap3 and pgldapsync with their default settings, except that pgldapsync cannot create a role without granting others.
+/// ldap3 and pgldapsync with their default settings, except that pgldapsync needs roles to grant.
 struct Programs {
     url: String,
     database: String,

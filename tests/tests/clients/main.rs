@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 
+mod anonymous_sssd;
 mod apache;
 mod attempt;
 mod dovecot;

@@ -1,0 +1,90 @@
+//! sssd searches anonymously before it binds, and the rootDSE of the primary outlives its database.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::sleep;
+use std::time::Duration;
+
+use bindproxy::codec::op;
+use bindproxy_tests::front::{self, Front, Request, Script};
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
+
+use crate::sssd::{self, Sssd};
+use crate::sssd_outages::{RIGHT, USER, start};
+
+/// With its only address failing, sssd would otherwise stay offline for up to 90 s.
+const SOON_ONLINE: &str = "offline_timeout = 5\noffline_timeout_random_offset = 0";
+
+/// Once it is set, only the rootDSE and anonymous binds are answered.
+#[derive(Default)]
+struct HangingDatabase(AtomicBool);
+
+impl Script for HangingDatabase {
+    fn answer(&self, request: &Request, server: &mut front::Server) -> io::Result<Vec<u8>> {
+        let reads_entry = request.op() == op::SEARCH_REQUEST && !request.parts()[0].is_empty();
+        if self.0.load(Ordering::SeqCst) && (reads_entry || request.login().is_some()) {
+            return Ok(Vec::new());
+        }
+        Ok(server.pass(request)?.octets())
+    }
+}
+
+/// Returns a primary, and a standby that lacks its `contextCSN`, like one that was loaded from LDIF.
+fn servers() -> [Slapd; 2] {
+    let servers = [true, false].map(|provides_sync| Slapd::start(&Settings { provides_sync, ..Settings::default() }));
+    for server in &servers {
+        sssd::add_unix_user(server);
+    }
+    servers
+}
+
+fn proxy(primary: &Endpoint, standby: &Slapd) -> Proxy {
+    let proxy = Configuration::in_front_of(primary).upstream("standby", &standby.endpoint(), "priority: 1").start();
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &[("reason", "entries_missing")], 1.0);
+    proxy
+}
+
+/// Each time that this sssd comes online, it first searches for sudo rules, of which there are none.
+fn anonymous(proxy: &Proxy) -> Sssd {
+    start(proxy, &["ldap_default_", "timeout"], SOON_ONLINE)
+}
+
+fn assert_moves(sssd: &Sssd, standby: &Slapd) {
+    let watch = Stopwatch::start();
+    let login = || {
+        let is_in = sssd.login(USER, RIGHT);
+        sleep(Duration::from_secs(1));
+        is_in
+    };
+    // For a user that it has cached, sssd sometimes sends only the bind.
+    wait::until_true("a search and a login at the standby", 4 * PATIENCE, || {
+        login() && standby.logged(&format!("(uid={USER})")) > 0
+    });
+    watch.report("the first login at the standby");
+    assert_eq!([(); 6].map(|()| login()), [true; 6]);
+}
+
+#[test]
+fn a_running_sssd_moves_to_a_standby_from_ldif_when_the_database_of_the_primary_hangs() {
+    let ([primary, standby], database) = (servers(), Arc::new(HangingDatabase::default()));
+    let front = Front::before(primary.endpoint(), database.clone());
+    let proxy = proxy(&front.endpoint(), &standby);
+    let sssd = anonymous(&proxy);
+    wait::until_true("the first login", PATIENCE, || sssd.login(USER, RIGHT));
+    // For `pam_id_timeout` after a search, sssd would send only the bind, which can test the standby by itself.
+    sleep(Duration::from_secs(6));
+    database.0.store(true, Ordering::SeqCst);
+    assert_moves(&sssd, &standby);
+}
+
+#[test]
+fn a_new_sssd_reaches_a_standby_from_ldif_when_the_database_of_the_primary_is_gone() {
+    let [mut primary, standby] = servers();
+    let proxy = proxy(&primary.endpoint(), &standby);
+    primary.lose_link("");
+    assert_moves(&anonymous(&proxy), &standby);
+}
