@@ -18,6 +18,8 @@ use crate::setup::{Rights, SPRAYED_NAMES, Setup};
 use crate::tap::{Span, Tap};
 
 pub(crate) const FIRST_PASSWORD: &str = "right-0";
+/// Stands for the result code of a bind that the proxy ended by closing the connection.
+pub(crate) const NO_ANSWER: u32 = u32::MAX;
 /// After this time a change is no longer fresh, and the proxies have seen it.
 pub(crate) const SETTLED: Duration = Duration::from_millis(3_600);
 
@@ -103,7 +105,7 @@ impl<'d> Fixture<'d> {
     }
 
     pub(crate) fn login(&self, way: Way, password: &str) -> u32 {
-        self.bind(way, password).code()
+        self.connect(way).try_bind(self.name(way), password).unwrap_or(NO_ANSWER)
     }
 
     /// Sends the passwords in this order, each on a connection of its own, without waiting for an answer in between.
@@ -118,7 +120,10 @@ impl<'d> Fixture<'d> {
         }
         let mut logins = Vec::new();
         for (client, password) in clients.iter_mut().zip(passwords) {
-            let code = client.frame().code();
+            let code = match client.try_frame() {
+                Ok(frame) => frame.map_or(NO_ANSWER, |frame| frame.code()),
+                Err(error) => panic!("neither an answer nor the end of the connection: {error}"),
+            };
             let span = Span { began, ended: self.tap.now() };
             logins.push(Login { password, source: way.source, code, span, had_reader: self.tap.has_reader() });
         }
@@ -167,8 +172,8 @@ impl<'d> Fixture<'d> {
     fn login_and_read(&self, way: Way, name: &str, password: &str) -> (u32, Span) {
         self.tap.timed(|| {
             let mut client = self.connect(way);
-            let code = client.bind(name, password);
-            client.bind("", "");
+            let code = client.try_bind(name, password).unwrap_or(NO_ANSWER);
+            client.try_bind("", "");
             code
         })
     }
@@ -213,7 +218,7 @@ impl<'d> Fixture<'d> {
         }
         let (mut help_desk, (name, secret)) =
             (self.connect(Way { source: 200, ..Way::default() }), self.directory.administrator());
-        match help_desk.bind(name, secret) {
+        match help_desk.try_bind(name, secret).unwrap_or(NO_ANSWER) {
             0 => help_desk.ask(&reset).code(),
             refused => refused,
         }

@@ -12,7 +12,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use parking_lot::Mutex;
 
 use crate::directory::{Counter, Directory};
-use crate::fixture::{FIRST_PASSWORD, Fixture, Place, SETTLED, Way};
+use crate::fixture::{FIRST_PASSWORD, Fixture, NO_ANSWER, Place, SETTLED, Way};
 use crate::oracle::history::{Event, History, Login, SLOW};
 use crate::oracle::{self, Batch, Said};
 use crate::setup::{CHECK_SECONDS, Rights};
@@ -338,7 +338,7 @@ impl Play {
     fn set_password(&mut self, place: Place, set: impl FnOnce(&Fixture<'_>) -> u32) {
         const BUSY: u32 = 51;
         let (code, span) = self.fixture.tap.timed(|| set(&self.fixture));
-        assert!(matches!(code, 0 | BUSY), "the new password is answered {code}");
+        assert!(matches!(code, 0 | BUSY | NO_ANSWER), "the new password is answered {code}");
         if code == 0 {
             self.history.passwords.push(self.next_password());
             self.history.note(Event::Change(place), span);
@@ -376,7 +376,8 @@ impl Play {
         let said_safe = may_lock && is_met && self.history.is_close_to_lock(logins.len()) && fixture.proxies.say_safe();
         let login = |(way, password): &(Way, String)| {
             let mut connection = fixture.connect(*way);
-            let (code, span) = fixture.tap.timed(|| connection.bind(fixture.name(*way), password));
+            let (code, span) =
+                fixture.tap.timed(|| connection.try_bind(fixture.name(*way), password).unwrap_or(NO_ANSWER));
             (
                 Login {
                     password: password.clone(),

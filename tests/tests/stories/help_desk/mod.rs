@@ -14,7 +14,7 @@ use serde_json::Value;
 use self::oracle::{Bind, Truth};
 use self::story::{Probe, Step};
 use crate::directory::Directory;
-use crate::fixture::{FIRST_PASSWORD, Fixture, Place, Way};
+use crate::fixture::{FIRST_PASSWORD, Fixture, NO_ANSWER, Place, Way};
 use crate::oracle::history::SLOW;
 use crate::play::PAUSE;
 use crate::setup::SHORT_MAX_TTL_SECONDS;
@@ -161,8 +161,8 @@ impl Play {
         // The anonymous bind is answered only once the proxy has counted the one before.
         let login = || {
             let mut client = fixture.connect(way);
-            let answer = fixture.tap.timed(|| client.bind(fixture.name(way), password));
-            client.bind("", "");
+            let answer = fixture.tap.timed(|| client.try_bind(fixture.name(way), password).unwrap_or(NO_ANSWER));
+            client.try_bind("", "");
             answer
         };
         let answers: Vec<_> = thread::scope(|scope| {
