@@ -1,5 +1,6 @@
 //! A rush of first logins at a directory that is far away, as on a Monday morning.
 
+use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -18,7 +19,6 @@ const MORNING_SECONDS: usize = 10;
 const MAX_ROUND_TRIPS: f64 = 6.0;
 /// TCP, TLS, and the bind.
 const DIRECT_ROUND_TRIPS: f64 = 3.0;
-const BUSY: u32 = 51;
 
 #[derive(Clone, Copy)]
 struct Load {
@@ -30,7 +30,8 @@ struct Load {
 struct Rush {
     /// In ascending order.
     milliseconds: Vec<f64>,
-    busy: usize,
+    /// How many the proxy has disconnected without an answer.
+    unanswered: usize,
 }
 
 impl Bench {
@@ -74,8 +75,8 @@ impl Bench {
     fn report_rush(&mut self, work: &str, way: Way, rush: &Rush, target: Target) {
         let seen = format!("p50 {:.0} ms, slowest {:.0} ms", rush.percentile(50), rush.percentile(100));
         self.figures.push(Figure::single(work, &format!("p99 ms, {way:?}"), target, rush.percentile(99), seen));
-        let what = format!("busy, {way:?}");
-        self.figures.push(Figure::single(work, &what, Target::AtMost(0.0), rush.busy as f64, String::new()));
+        let what = format!("unanswered, {way:?}");
+        self.figures.push(Figure::single(work, &what, Target::AtMost(0.0), rush.unanswered as f64, String::new()));
     }
 }
 
@@ -84,11 +85,15 @@ impl Rush {
         let due = |user: usize| Duration::from_secs_f64(user as f64 / load.logins_per_second as f64);
         let login = |user| Login { due: due(user), user, is_right: true };
         let logins: Vec<_> = (0..seconds * load.logins_per_second).map(login).collect();
-        let ends = site.play(&logins)?.into_iter().collect::<Result<Vec<_>, _>>()?;
-        ensure!(ends.iter().all(|(code, _)| [0, BUSY].contains(code)), "a correct password was rejected");
+        let is_closed =
+            |error: &io::Error| matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset);
+        let ends = site.play(&logins)?.into_iter().filter(|end| !end.as_ref().is_err_and(is_closed));
+        let ends = ends.collect::<Result<Vec<_>, _>>()?;
+        ensure!(!ends.is_empty(), "no login was answered");
+        ensure!(ends.iter().all(|(code, _)| *code == 0), "a correct password was rejected");
         let mut milliseconds: Vec<_> = ends.iter().map(|(_, taken)| taken.as_secs_f64() * 1e3).collect();
         milliseconds.sort_by(f64::total_cmp);
-        Ok(Self { milliseconds, busy: ends.iter().filter(|(code, _)| *code == BUSY).count() })
+        Ok(Self { milliseconds, unanswered: logins.len() - ends.len() })
     }
 
     /// Returns the milliseconds of a round trip, if these logins used no proxy. The simulated link and the processing on
