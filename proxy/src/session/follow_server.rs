@@ -19,6 +19,9 @@ impl Session {
         if self.is_at_revoked_server() {
             return self.give_up(UpstreamResult::ConnectionLost, Closing::ServerRemoved.into());
         }
+        if let end @ (Next::End(_) | Next::Disconnect(_)) = self.review_withheld_results() {
+            return end;
+        }
         if let Some(since) = self.operations.waiting_since().or(self.link.is_mid_message().then_some(ProcessTick(0)))
             && (self.waits_in_vain(since) || self.waits_beside_untested_standby(since))
         {

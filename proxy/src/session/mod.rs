@@ -99,8 +99,6 @@ pub enum SessionStep {
     Tunnel,
     /// The upstream connection is lost, for this reason.
     UpstreamLost(String),
-    /// A server that may be incomplete has found nothing, see [`standby_test`].
-    EmptyTestResult,
     Commanded(Command),
 }
 
@@ -186,7 +184,6 @@ impl Session {
             SessionStep::Attach(request, class) => self.attach_for(&request, class).await,
             SessionStep::Tunnel => self.tunnel().await,
             SessionStep::UpstreamLost(detail) => self.lose_upstream(&detail),
-            SessionStep::EmptyTestResult => self.end_after_empty_test_result(),
             SessionStep::Commanded(command) => self.obey(command).await,
         };
         if matches!(next, Next::Continue) && self.link.has_lost_dedicated() {

@@ -34,7 +34,6 @@ impl Session {
                 Next::Continue | Next::Disconnect(End::Closed(Closing::LoginLost)) => self.link.drop_connection(),
                 end => return end,
             },
-            Ok(Some(SessionStep::EmptyTestResult)) => return self.end_after_empty_test_result(),
             Ok(Some(_)) => return Next::End(End::Client),
             Err(_) => {
                 for operation in self.operations.take_all() {

@@ -140,7 +140,7 @@ impl Session {
         };
         let Scratch { read, to_client, .. } = scratch;
         to_client.clear();
-        let PassedOn { unchanged, step } = self.take_answers(&read[..received], to_client);
+        let PassedOn { unchanged, lost } = self.take_answers(&read[..received], to_client);
         let unchanged = &read[unchanged];
         if to_client.is_empty() {
             self.client.send(cx, unchanged);
@@ -148,7 +148,7 @@ impl Session {
             to_client.extend_from_slice(unchanged);
             self.client.send(cx, to_client);
         }
-        Poll::Ready(step.map_or(Ok(received), Err))
+        Poll::Ready(lost.map_or(Ok(received), |lost| Err(SessionStep::UpstreamLost(lost))))
     }
 
     /// Reads answers while a bind waits for outstanding operations. `None` means that it can be called again.

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
+use super::Session;
 use super::write_effects::OnSuccess;
-use super::{Session, SessionStep};
 use crate::access_log::record::Ending;
 use crate::codec::frame::{self, Peek};
 use crate::codec::{extended, oid, op, result};
@@ -28,9 +28,8 @@ impl Session {
         let mut tally = Tally::default();
         let mut at = 0;
         let mut pass_from = 0;
-        let mut step = None;
-        let lost = |detail: &str| Some(SessionStep::UpstreamLost(detail.to_owned()));
-        while at < bytes.len() && step.is_none() {
+        let mut lost = None;
+        while at < bytes.len() && lost.is_none() {
             self.insert_own_answers(&bytes[..at], &mut pass_from, to_client);
             let Some(mut attached) = self.link.traffic() else { break };
             if attached.is_mid_message() {
@@ -47,7 +46,7 @@ impl Session {
                     break;
                 }
                 Err(error) => {
-                    step = lost(&format!("not an LDAP answer: {error}"));
+                    lost = Some(format!("not an LDAP answer: {error}"));
                     break;
                 }
             };
@@ -73,16 +72,15 @@ impl Session {
                         at += message.len();
                         pass_from = at;
                     } else {
-                        step = lost("the directory sent an answer with an unknown message ID");
+                        lost = Some("the directory sent an answer with an unknown message ID".to_owned());
                     }
                 }
-                Passing::Disconnected => step = lost("the directory sent a notice of disconnection"),
-                Passing::EmptyTestResult => step = Some(SessionStep::EmptyTestResult),
+                Passing::Disconnected => lost = Some("the directory sent a notice of disconnection".to_owned()),
             }
         }
         self.insert_own_answers(&bytes[..at], &mut pass_from, to_client);
         self.count_tally(tally);
-        PassedOn { unchanged: pass_from..at, step }
+        PassedOn { unchanged: pass_from..at, lost }
     }
 
     /// Inserts the proxy's own waiting answers into the stream, if it is between two messages of the directory.
@@ -109,6 +107,14 @@ impl Session {
     pub(super) fn answer_with_error(&mut self, request: &Peek, refusal: Refusal) {
         let answer = self.error_for(request.message_id, request.op, refusal);
         self.answer_between_messages(&answer);
+    }
+
+    /// Passes on a final answer that was withheld.
+    pub(super) fn pass_withheld(&mut self, message: &[u8], peek: &Peek) {
+        let mut tally = Tally::default();
+        self.take_answer(message, peek, self.worker.now(), &mut tally);
+        self.count_tally(tally);
+        self.answer_between_messages(message);
     }
 
     /// Adds a final answer to the group in `tally`. If it differs, counts that group first and starts a new one.
@@ -172,16 +178,16 @@ impl Session {
         if matters && message.len() < peek.total && peek.total <= MAX_HELD_ANSWER_BYTES {
             return Passing::Hold;
         }
-        let code = result::code_of(message, peek);
         if let Some(findings) = operation.observers.as_mut().and_then(|observers| observers.findings.take())
-            && !self.accepts_findings(findings, code, now)
+            && self.withholds_result(findings, message, peek, now)
         {
-            return Passing::EmptyTestResult;
+            return Passing::Drop;
         }
         let Some(operation) = self.operations.finish(peek.message_id) else { return Passing::Pass };
         if is_page {
             self.link.note_page(message, peek, now);
         }
+        let code = result::code_of(message, peek);
         self.tally(tally, AnswerKey { request: operation.request, code, taken: now.since(operation.since) });
         if let Some(mut observers) = operation.observers {
             if let Some(record) = &mut observers.record {
@@ -203,7 +209,7 @@ pub(super) struct PassedOn {
     /// The range of bytes that goes to the client unchanged, after the contents of `to_client`.
     pub(super) unchanged: Range<usize>,
     /// Set if the upstream connection cannot be used any more. Earlier answers are passed on all the same.
-    pub(super) step: Option<SessionStep>,
+    pub(super) lost: Option<String>,
 }
 
 /// A group of equal final answers from one read. Counting each answer separately costs more than passing it on, and
@@ -228,6 +234,4 @@ enum Passing {
     Drop,
     /// The answer is a notice of disconnection.
     Disconnected,
-    /// The answer ends a search that has found nothing at a server that may be incomplete.
-    EmptyTestResult,
 }

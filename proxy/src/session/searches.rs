@@ -154,7 +154,6 @@ impl Session {
             // The client whose search we waited for has left. One of the waiting sessions now sends the search for all.
             Ok(Ok(Err(_))) => {}
             Ok(Err(SessionStep::UpstreamLost(detail))) => return self.lose_upstream(&detail),
-            Ok(Err(SessionStep::EmptyTestResult)) => return self.end_after_empty_test_result(),
             Ok(Err(_)) => return Next::End(End::Client),
         }
         Next::Continue

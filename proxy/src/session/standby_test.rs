@@ -2,15 +2,16 @@
 //!
 //! A standby that was loaded from LDIF has no `contextCSN`, and looks like a replica in the middle of its first copy.
 //! A login can show that it has the data, but a client that first searches for the user's DN never sends one. If the
-//! search finds an entry, the standby takes over. If it finds nothing, the entry may be missing only there, so the client
-//! gets no answer.
+//! search finds an entry, the standby takes over. If it finds nothing, the entry may be missing only there, so the result
+//! is withheld until another search finds something. The client is not disconnected at once, because sssd begins each
+//! connection with a search for sudo rules, and would never get to the one for its user.
 
 use bindproxy_core::time::ProcessTick;
 
 use super::findings::Findings;
 use super::{Next, Session};
 use crate::codec::frame::Peek;
-use crate::codec::{breadth, code, op};
+use crate::codec::{breadth, code, op, result};
 use crate::metrics::UpstreamResult;
 use crate::refusal::Unanswered;
 use crate::upstream::health::address::Observation;
@@ -25,23 +26,50 @@ impl Session {
         }
     }
 
-    /// Reports what a search has found, and returns false if the client must not get its result.
+    /// Reports what a search has found. Returns true if the client must not get its result yet.
     #[cold]
-    pub(super) fn accepts_findings(&self, findings: Findings, result: Option<u32>, now: ProcessTick) -> bool {
+    pub(super) fn withholds_result(
+        &mut self,
+        findings: Findings,
+        message: &[u8],
+        peek: &Peek,
+        now: ProcessTick,
+    ) -> bool {
         let Findings { address, is_test, has_entry, has_data } = findings;
-        if let Some(attached) = self.link.attached().filter(|_| has_data) {
+        let Some(attached) = self.link.attached() else { return false };
+        if has_data {
             let observation = if is_test { Observation::ShowedEntry } else { Observation::SearchFoundData { now } };
             attached.target().observe(&address, observation);
         }
-        let is_empty = !has_entry && matches!(result, Some(code::SUCCESS | code::NO_SUCH_OBJECT) | None);
-        !(is_test && is_empty && address.lacks_entries())
+        let is_empty =
+            !has_entry && matches!(result::code_of(message, peek), Some(code::SUCCESS | code::NO_SUCH_OBJECT) | None);
+        if !(is_test && is_empty && address.lacks_entries()) {
+            return false;
+        }
+        self.worker.pool.routing.report_empty_test_search(attached.target());
+        if let Some(observers) = self.operations.find_mut(peek.message_id).and_then(|it| it.observers.as_mut()) {
+            observers.withheld = Some((message.to_vec(), *peek));
+        }
+        self.handle.follow_server_at_next_sweep();
+        true
     }
 
-    pub(super) fn end_after_empty_test_result(&self) -> Next {
-        if let Some(attached) = self.link.attached() {
-            self.worker.pool.routing.report_empty_test_search(attached.target());
+    /// Passes the withheld results on if the standby has taken over. Disconnects the client if that has not happened in
+    /// time, or if another server can answer now.
+    pub(super) fn review_withheld_results(&mut self) -> Next {
+        let Some((since, _)) = self.operations.withheld().next() else { return Next::Continue };
+        if self.link.attached().is_some_and(|attached| attached.address().is_healthy()) {
+            let results: Vec<_> = self.operations.withheld().filter_map(|(_, result)| result.take()).collect();
+            results.iter().for_each(|(message, peek)| self.pass_withheld(message, peek));
+            return Next::Continue;
         }
-        self.give_up(UpstreamResult::Other, Unanswered::MayLackEntry.into())
+        let is_overdue =
+            self.worker.with_settings(|settings| self.worker.now().since(since) >= settings.request_timeout);
+        if is_overdue || self.worker.pool.routing.standby_for_searches().is_none() {
+            return self.give_up(UpstreamResult::Other, Unanswered::MayLackEntry.into());
+        }
+        self.handle.follow_server_at_next_sweep();
+        Next::Continue
     }
 
     /// Returns true if a request has waited since `since` for a primary whose standby is due for a test. If all clients

@@ -26,6 +26,8 @@ pub struct Observers {
     pub record: Option<Pending>,
     /// Set for a search at a server that is not healthy.
     pub findings: Option<Findings>,
+    /// The empty result of a search that has tested a standby.
+    pub withheld: Option<(Vec<u8>, Peek)>,
 }
 
 impl Observers {
@@ -126,6 +128,12 @@ impl Operations {
         if let Some(last) = self.list.back_mut() {
             last.observers.get_or_insert_default().findings = Some(findings);
         }
+    }
+
+    /// Iterates over the withheld results, each with the time of its request.
+    pub fn withheld(&mut self) -> impl Iterator<Item = (ProcessTick, &mut Option<(Vec<u8>, Peek)>)> {
+        let all = self.list.iter_mut().filter_map(|it| Some((it.since, &mut it.observers.as_mut()?.withheld)));
+        all.filter(|(_, withheld)| withheld.is_some())
     }
 
     pub fn fetches(&mut self) -> impl Iterator<Item = &mut Fetch> {

@@ -52,12 +52,9 @@ impl Session {
     /// libldap tries its next address only if it cannot connect, and many applications reconnect only once. So if no
     /// server can be reached, the port must close first.
     pub(super) async fn wait_before_closing(&self, end: &End) {
-        let (may_be_outage, min_age) = match end {
-            // The directory has closed the connection, which the client would see without the proxy too.
-            End::Unanswered(Unanswered::ConnectionLost) | End::Explained(Closing::AnswerCutShort, _) => {
-                (true, Duration::ZERO)
-            }
-            End::Unanswered(cause) => (*cause == Unanswered::NoServer, MIN_CONNECTION_AGE),
+        let (is_lost, may_be_outage) = match end {
+            End::Unanswered(Unanswered::ConnectionLost) | End::Explained(Closing::AnswerCutShort, _) => (true, true),
+            End::Unanswered(cause) => (false, *cause == Unanswered::NoServer),
             _ => return,
         };
         let reachability = &self.worker.shared.dialer.reachability;
@@ -65,7 +62,10 @@ impl Session {
             if may_be_outage && !self.worker.with_settings(|settings| settings.targets.has_untroubled_server()) {
                 let _ = tokio::time::timeout(DECISION_TIMEOUT, reachability.confirm()).await;
             }
-            tokio::time::sleep(min_age.saturating_sub(self.handle.age(self.worker.now()))).await;
+            // A client that has lost its server should go on to a healthy one at once.
+            if !(is_lost && self.worker.with_settings(|settings| settings.targets.has_healthy_server())) {
+                tokio::time::sleep(MIN_CONNECTION_AGE.saturating_sub(self.handle.age(self.worker.now()))).await;
+            }
         };
         tokio::select! {
             () = reachability.until_ports_are_closed(), if self.listener.when_down == WhenDown::Refuse => {}

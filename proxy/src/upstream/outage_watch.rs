@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::time::ProcessTick;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
@@ -11,39 +12,46 @@ use super::connection::connect::Dialer;
 use super::targets::Targets;
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+/// The least time between two probes if a client waits for one.
+const REQUESTED_PROBE_INTERVAL: Duration = Duration::from_millis(100);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Watches the servers that `current` returns until the task is aborted. `sweep` makes the workers check their
 /// connections and their waiting clients at once.
 ///
 /// The proxy is cut off only after a probe of its own has failed. Clients can cause failures too, for example with binds
-/// that wait for a second factor, and must not be able to close the port.
+/// that wait for a second factor, and must not be able to close the port. It also stays open while an
+/// upstream leads back to the proxy, whose checks would otherwise report a refused connection instead of the mistake.
 pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep: impl Fn()) {
     let reachability = &dialer.reachability;
     // They overlap, so that a server that drops packets is noticed as soon as it is back.
     let mut probes = FuturesUnordered::new();
-    let mut next_probe = dialer.clock.now();
+    let mut last_probe: Option<ProcessTick> = None;
     let mut has_probe_failed = false;
     let mut is_requested = false;
     loop {
         let targets = current();
         let now = dialer.clock.now();
-        let are_all_failing = targets.iter().all(|target| target.state.is_failing() && !target.state.leads_back());
+        let may_close = reachability.has_ports() && !targets.iter().any(|target| target.state.leads_back());
+        let are_all_failing = may_close && targets.iter().all(|target| target.state.is_failing());
         has_probe_failed &= are_all_failing;
         let is_cut_off = has_probe_failed && targets.iter().all(|target| target.state.is_unreachable(now));
         if reachability.set_cut_off(is_cut_off) && is_cut_off {
             sweep();
         }
-        if (are_all_failing || is_requested) && now >= next_probe && reachability.has_ports() {
+        is_requested &= may_close && !is_cut_off;
+        let interval = if is_requested { REQUESTED_PROBE_INTERVAL } else { PROBE_INTERVAL };
+        let until_probe = last_probe.map_or(Duration::ZERO, |last| now.until(last.after(interval)));
+        if (are_all_failing || is_requested) && until_probe.is_zero() {
             if !is_cut_off {
                 // An idle connection that a stopped server has closed would otherwise keep the port open.
                 sweep();
             }
             is_requested = false;
-            next_probe = now.after(PROBE_INTERVAL);
+            last_probe = Some(now);
             probes.push(probe::reaches_any(&dialer, targets));
         }
-        let until_probe = Some(now.until(next_probe)).filter(|time| !time.is_zero());
+        let pause = if until_probe.is_zero() { POLL_INTERVAL } else { until_probe.min(POLL_INTERVAL) };
         tokio::select! {
             biased;
             Some(is_reached) = probes.next() => {
@@ -53,7 +61,7 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep:
                 }
             }
             () = reachability.until_probe_is_requested() => is_requested = true,
-            () = tokio::time::sleep(until_probe.unwrap_or(POLL_INTERVAL).min(POLL_INTERVAL)) => {}
+            () = tokio::time::sleep(pause) => {}
         }
     }
 }

@@ -98,6 +98,7 @@ pub struct SessionHandle {
     has_own_connection: Cell<bool>,
     /// Set while the session waits for a moment to leave a standby that has refused its write.
     failing_back_since: Cell<Option<ProcessTick>>,
+    is_due_to_follow_server: Cell<bool>,
     oldest_extended: Cell<Option<ProcessTick>>,
     /// Deadline for the rest of a request that has arrived in part.
     rest_due: Cell<Option<ProcessTick>>,
@@ -139,6 +140,10 @@ impl SessionHandle {
         self.failing_back_since.set(self.failing_back_since.get().or(Some(now)));
     }
 
+    pub fn follow_server_at_next_sweep(&self) {
+        self.is_due_to_follow_server.set(true);
+    }
+
     pub fn stop_failing_back(&self) {
         self.failing_back_since.set(None);
     }
@@ -176,7 +181,11 @@ impl SessionHandle {
 
     /// Takes the command that was left for this session.
     pub fn take_command(&self) -> Option<Command> {
-        self.command.take()
+        let command = self.command.take()?;
+        if command == Command::FollowServer {
+            self.is_due_to_follow_server.set(false);
+        }
+        Some(command)
     }
 
     fn tell(&self, command: Command) {
@@ -202,6 +211,7 @@ impl SessionTable {
             phase: Cell::new(Phase::Idle),
             has_own_connection: Cell::new(false),
             failing_back_since: Cell::new(None),
+            is_due_to_follow_server: Cell::new(false),
             oldest_extended: Cell::new(None),
             rest_due: Cell::new(None),
             command: Cell::new(None),
@@ -249,7 +259,8 @@ impl SessionTable {
             };
             let may_move = limits.has_connections_to_move && session.has_own_connection.get()
                 || limits.has_hopeless_waits && phase == Phase::Working
-                || session.failing_back_since.get().is_some();
+                || session.failing_back_since.get().is_some()
+                || session.is_due_to_follow_server.get();
             if let Some(command) = command.or(session.command.get()).or(may_move.then_some(Command::FollowServer)) {
                 session.tell(command);
             }

@@ -34,6 +34,10 @@ impl Client {
         self.call(message::message(2, &search[peek.op_offset..], controls)).await
     }
 
+    pub async fn read(&mut self, entry: &str) -> Response {
+        self.call(build::base_search(2, entry, &["1.1"], 0)).await
+    }
+
     pub async fn find_user(&mut self) -> Response {
         match self.call_counting(build::base_search(2, PEOPLE, &["1.1"], 0)).await {
             (Response::Success(_) | Response::Error(code::NO_SUCH_OBJECT), 0) => Response::NothingFound,

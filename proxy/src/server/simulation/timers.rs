@@ -1,6 +1,10 @@
 //! The time limits of removed, unlisted, and stalled servers, and the repeated check of a waiting change.
 
+use std::pin::pin;
+use std::time::Duration;
+
 use futures_util::future::join_all;
+use tokio::time::timeout;
 
 use super::client::Client;
 use super::client::Response::{self, Success};
@@ -13,7 +17,7 @@ use super::site::Event::{
 };
 use super::site::Naming::{Discovered, Own};
 use super::site::{BASE, Data, FIRST_USER, Site};
-use crate::codec::code::INVALID_CREDENTIALS;
+use crate::codec::code::{BUSY, INVALID_CREDENTIALS, NO_SUCH_OBJECT};
 
 async fn log_in(run: &Run, member: usize, server: usize) -> Client {
     let mut client = run.members[member].connect();
@@ -236,6 +240,81 @@ fn clients_leave_a_frozen_unlisted_server_even_without_health_checks() {
         pass(30).await;
         assert!(!client.is_connected());
     });
+}
+
+#[test]
+fn a_standby_without_a_context_csn_takes_over_from_two_busy_servers() {
+    simulate(Site::of(&[Own; 3]).after(LacksContextCsn(2)), async |run| {
+        pass(20).await;
+        run.apply(Becomes(0, Busy));
+        run.apply(Becomes(1, Busy));
+        pass(20).await;
+        assert_eq!(run.members[0].connect().bind("uid=early", CORRECT).await, Response::Error(BUSY));
+        pass(10).await;
+        log_in(run, 0, 2).await;
+    });
+}
+
+#[test]
+fn an_anonymous_search_is_sent_on_a_distant_connection_that_needs_no_probe() {
+    simulate(Site { latency_milliseconds: 90, ..Site::of(&[Own]) }, async |run| {
+        for idle_seconds in [20, 20, 10, 10] {
+            pass(idle_seconds).await;
+            assert_eq!(run.members[0].connect().page(0, 1).await, Success(0));
+        }
+    });
+}
+
+#[test]
+fn the_port_closes_before_the_client_that_finds_no_server_and_reopens_within_a_second() {
+    simulate(Site::of(&[Own; 2]), async |run| {
+        log_in(run, 0, 0).await;
+        run.apply(Becomes(0, Refusing));
+        run.apply(Becomes(1, Refusing));
+        assert_eq!(run.members[0].connect().find_user().await, Response::Disconnected);
+        assert!(!run.members[0].is_port_open());
+        pass(60).await;
+        run.apply(Becomes(1, Up));
+        pass(1).await;
+        log_in(run, 0, 1).await;
+    });
+}
+
+#[test]
+fn a_search_waits_25_seconds_for_the_only_server_and_an_idle_client_stays() {
+    for (pause_seconds, expected) in [(24, Success(0)), (28, Response::Disconnected)] {
+        simulate(Site::of(&[Own]), async |run| {
+            pass(20).await;
+            let mut idle = log_in(run, 0, 0).await;
+            let mut waiting = log_in(run, 0, 0).await;
+            run.apply(Becomes(0, Silent));
+            let pause = async {
+                pass(pause_seconds).await;
+                assert_eq!(run.members[0].is_port_open(), expected == Success(0));
+                run.apply(Becomes(0, Up));
+            };
+            assert_eq!(tokio::join!(waiting.find_user(), pause).0, expected);
+            assert_eq!(idle.find_user().await, Success(0));
+        });
+    }
+}
+
+#[test]
+fn an_empty_result_of_a_standby_is_withheld_until_a_search_finds_an_entry() {
+    for (data, expected) in [(Data::Partial, Response::Disconnected), (Data::Complete, Response::Error(NO_SUCH_OBJECT))]
+    {
+        simulate(Site::of(&[Own; 2]).after(LacksContextCsn(1)).after(Holds(1, data)), async |run| {
+            pass(20).await;
+            run.apply(Becomes(0, Stalled));
+            pass(30).await;
+            let mut first = run.members[0].connect();
+            let mut empty = pin!(first.read("ou=sudoers"));
+            assert!(timeout(Duration::from_secs(5), &mut empty).await.is_err());
+            let found = run.members[0].connect().find_user().await;
+            assert_eq!(found, if data == Data::Complete { Success(1) } else { Response::Disconnected });
+            assert_eq!(empty.await, expected);
+        });
+    }
 }
 
 fn service_account_failures(run: &Run) -> usize {

@@ -52,7 +52,10 @@ impl Routing {
         }
         let (targets, now) = (self.targets(), self.now());
         let preferred = targets.complete_addresses(now);
-        let fails_anyway = !preferred.is_empty() && preferred.iter().all(|it| it.has_long_failed_logins(now));
+        // A server that is too slow for the checks may still be fast enough for its clients, so a bind must have failed
+        // too. One server is enough for that, because those with a worse priority get no binds.
+        let fails_anyway = preferred.iter().any(|it| it.has_failed_bind())
+            && preferred.iter().all(|it| it.health().is_long_degraded(now));
         if !fails_anyway || bind.method() != Method::Password {
             return None;
         }

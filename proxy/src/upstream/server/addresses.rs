@@ -118,10 +118,9 @@ impl Address {
         self.health().outranks_empty(self.last_heard(), now)
     }
 
-    /// Returns true if it has long been degraded, and a client's bind has failed too. A server that is too slow for the
-    /// checks may still be fast enough for its clients.
-    pub fn has_long_failed_logins(&self, now: ProcessTick) -> bool {
-        self.has_failed_bind.load(Ordering::Relaxed) && self.health().is_long_degraded(now)
+    /// Returns true if a client's bind has ended in an error or a timeout since it was last healthy.
+    pub fn has_failed_bind(&self) -> bool {
+        self.has_failed_bind.load(Ordering::Relaxed)
     }
 
     pub(super) fn awaits_binds(&self) -> bool {

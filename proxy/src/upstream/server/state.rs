@@ -138,12 +138,9 @@ impl TargetState {
     }
 
     /// Returns true if no client can be served here, and waiting will not help.
-    ///
-    /// An upstream that leads back to the proxy does not count. With the port closed, its checks would report a refused
-    /// connection instead of the mistake.
     pub fn is_unreachable(&self, now: ProcessTick) -> bool {
         let is_given_up = !self.is_up() && self.is_not_worth_trying(now);
-        !self.leads_back() && (is_given_up || self.addresses.are_gone(now))
+        is_given_up || self.addresses.are_gone(now)
     }
 
     /// Returns true if the server is skipped only because it denies entries, which it may merely hide.
