@@ -8,7 +8,7 @@ use bindproxy_core::time::ProcessTick;
 use super::discover::endpoints::Endpoints;
 use super::discover::listing::UNLISTED_GRACE;
 use super::server::route::{Route, Routes, Standing};
-use super::server::{Target, TargetAddress};
+use super::server::{Target, TargetAddress, TargetState};
 use super::targets::{Removal, Targets};
 
 /// Updates the standing of all routes. Called every second.
@@ -21,7 +21,7 @@ pub fn review(routes: &Routes, targets: &Targets, now: ProcessTick) {
             _ if targets.removal == Removal::AtOnce => Standing::Revoked,
             Standing::Revoked => standing,
             _ if is_unlisted(route, targets) => Standing::Unlisted { since: gone_since },
-            _ if targets.removal == Removal::WhenReplaced && !has_proven_server(targets) => Standing::Outdated,
+            _ if targets.removal == Removal::WhenReplaced && !has_proven_server(targets, now) => Standing::Outdated,
             Standing::Retired { .. } => standing,
             Standing::Current | Standing::Unlisted { .. } | Standing::Outdated => {
                 let is_untrusted = targets.with_unlisted().any(|target| leads_to(route, target));
@@ -63,8 +63,13 @@ fn is_unlisted(route: &Route, targets: &Targets) -> bool {
 
 /// A new server counts as up until it fails. If that were enough, a change to a server that is down would disconnect the
 /// only clients that still work.
-fn has_proven_server(targets: &Targets) -> bool {
-    targets.iter().any(|it| it.has_answered() && it.state.is_healthy() && it.state.addresses.has_working_one())
+fn has_proven_server(targets: &Targets, now: ProcessTick) -> bool {
+    // A copy without a `contextCSN` stays degraded, even when it is the only server and logs users in.
+    let has_taken_over = |state: &TargetState| {
+        state.may_be_complete() && state.probation.has_authenticated() && targets.complete_addresses(now).is_empty()
+    };
+    let mut working = targets.iter().filter(|it| it.has_answered() && it.state.addresses.has_working_one());
+    working.any(|it| it.state.is_healthy() || has_taken_over(&it.state))
 }
 
 fn allows(route: &Route, upstream: &Endpoints, target: &Arc<Target>) -> bool {

@@ -1,13 +1,21 @@
 //! Lets one login of the service account at a time proceed in this process, and counts those that wait.
 
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
+use bindproxy_core::time::ProcessTick;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore, SemaphorePermit};
+
+/// Longer than the usual interval of the health checks.
+const RESERVATION: Duration = Duration::from_secs(7);
 
 pub(super) struct LocalLease {
     permit: Semaphore,
     waiting: AtomicU32,
     success: Notify,
+    /// When a health check last waited for the lease in vain.
+    missed_check: Mutex<Option<ProcessTick>>,
 }
 
 /// Counts a login as waiting until it gets the lease or gives up.
@@ -15,7 +23,12 @@ struct Waiting<'a>(&'a AtomicU32);
 
 impl LocalLease {
     pub(super) fn new() -> Self {
-        Self { permit: Semaphore::new(1), waiting: AtomicU32::new(0), success: Notify::new() }
+        Self {
+            permit: Semaphore::new(1),
+            waiting: AtomicU32::new(0),
+            success: Notify::new(),
+            missed_check: Mutex::default(),
+        }
     }
 
     pub(super) async fn acquire(&self) -> Option<SemaphorePermit<'_>> {
@@ -38,6 +51,16 @@ impl LocalLease {
                 return;
             }
         }
+    }
+
+    pub(super) fn note_check(&self, has_missed_lease: bool, now: ProcessTick) {
+        *self.missed_check.lock() = has_missed_lease.then_some(now);
+    }
+
+    /// Returns true if logins at a stalled server must leave the lease to a health check. Each holds it until its timeout,
+    /// so the check could otherwise never show that another server has the entries.
+    pub(super) fn is_reserved_for_check(&self, now: ProcessTick) -> bool {
+        self.missed_check.lock().is_some_and(|at| now.since(at) < RESERVATION)
     }
 
     pub(super) fn is_held(&self) -> bool {

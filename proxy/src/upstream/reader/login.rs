@@ -114,7 +114,12 @@ impl Reader {
             return CheckLogin::Unknown;
         }
         let hides_missing = self.kind_of_any_server().is_some_and(Kind::hides_missing_accounts);
-        match self.log_in(connection, self.deadline(limit)).await {
+        let logged_in = self.log_in(connection, self.deadline(limit)).await;
+        if connection.address.lacks_entries() {
+            let lease = &login.leases[self.group_of(&connection.target.name) as usize];
+            lease.note_check(matches!(logged_in, Err(ReadError::Busy)), login.clock.now());
+        }
+        match logged_in {
             Ok(()) => CheckLogin::Accepted,
             Err(ReadError::CredentialsRefused(refusal)) if refusal.is_of_missing_account() => CheckLogin::NoAccount,
             Err(ReadError::CredentialsRefused(_))
@@ -164,6 +169,9 @@ impl Reader {
         }
         let (lease, report) = self.acquire_lease(login, &server, group, deadline).await?.unzip();
         let sent_at = login.clock.now();
+        if connection.address.is_stalled() && login.leases[group as usize].is_reserved_for_check(sent_at) {
+            return Err(ReadError::Busy);
+        }
         self.send_login(connection, login, group, report.flatten(), deadline).await?;
         let now = login.clock.now();
         let taken = now.since(sent_at);

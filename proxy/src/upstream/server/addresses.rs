@@ -113,6 +113,11 @@ impl Address {
         !self.is_healthy() && self.health().sickness().is_some_and(Sickness::lacks_entries)
     }
 
+    /// Returns true if it answers for its rootDSE, but not for its base entry.
+    pub fn is_stalled(&self) -> bool {
+        !self.is_healthy() && matches!(self.health().sickness(), Some(Sickness::BaseUnanswered(_)))
+    }
+
     /// See [`AddressHealth::outranks_empty`].
     pub fn outranks_empty(&self, now: ProcessTick) -> bool {
         self.health().outranks_empty(self.last_heard(), now)
