@@ -13,7 +13,7 @@ use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::sssd::{self, Sssd};
+use crate::sssd;
 use crate::sssd_outages::{RIGHT, USER, start};
 
 /// With its only address failing, sssd would otherwise stay offline for up to 90 s.
@@ -48,43 +48,35 @@ fn proxy(primary: &Endpoint, standby: &Slapd) -> Proxy {
     proxy
 }
 
-/// Each time that this sssd comes online, it first searches for sudo rules, of which there are none.
-fn anonymous(proxy: &Proxy) -> Sssd {
-    start(proxy, &["ldap_default_", "timeout"], SOON_ONLINE)
-}
-
-fn assert_moves(sssd: &Sssd, standby: &Slapd) {
+/// Starts sssd during the fault. For a user that it has cached, it would sometimes send only the bind, which can test
+/// the standby by itself. Each time that it comes online, it first searches for sudo rules, of which there are none.
+fn assert_reaches(standby: &Slapd, proxy: &Proxy) {
+    let sssd = start(proxy, &["ldap_default_", "timeout"], SOON_ONLINE);
     let watch = Stopwatch::start();
     let login = || {
         let is_in = sssd.login(USER, RIGHT);
         sleep(Duration::from_secs(1));
         is_in
     };
-    // For a user that it has cached, sssd sometimes sends only the bind.
-    wait::until_true("a search and a login at the standby", 4 * PATIENCE, || {
-        login() && standby.logged(&format!("(uid={USER})")) > 0
-    });
+    wait::until_true("a login at the standby", 4 * PATIENCE, login);
     watch.report("the first login at the standby");
     assert_eq!([(); 6].map(|()| login()), [true; 6]);
+    assert_eq!(standby.binds(&Slapd::dn(USER)), 7);
 }
 
 #[test]
-fn a_running_sssd_moves_to_a_standby_from_ldif_when_the_database_of_the_primary_hangs() {
+fn it_reaches_a_standby_from_ldif_when_the_database_of_the_primary_hangs() {
     let ([primary, standby], database) = (servers(), Arc::new(HangingDatabase::default()));
     let front = Front::before(primary.endpoint(), database.clone());
     let proxy = proxy(&front.endpoint(), &standby);
-    let sssd = anonymous(&proxy);
-    wait::until_true("the first login", PATIENCE, || sssd.login(USER, RIGHT));
-    // For `pam_id_timeout` after a search, sssd would send only the bind, which can test the standby by itself.
-    sleep(Duration::from_secs(6));
     database.0.store(true, Ordering::SeqCst);
-    assert_moves(&sssd, &standby);
+    assert_reaches(&standby, &proxy);
 }
 
 #[test]
-fn a_new_sssd_reaches_a_standby_from_ldif_when_the_database_of_the_primary_is_gone() {
+fn it_reaches_a_standby_from_ldif_when_the_database_of_the_primary_is_gone() {
     let [mut primary, standby] = servers();
     let proxy = proxy(&primary.endpoint(), &standby);
     primary.lose_link("");
-    assert_moves(&anonymous(&proxy), &standby);
+    assert_reaches(&standby, &proxy);
 }

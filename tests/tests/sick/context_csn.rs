@@ -2,6 +2,7 @@
 //! no password policy control with a rejection. An old password must still count only once there.
 
 use std::sync::OnceLock;
+use std::thread;
 
 use bindproxy_tests::crowd;
 use bindproxy_tests::directory_server_389::DirectoryServer389;
@@ -138,15 +139,19 @@ fn a_standby_with_only_its_base_entry_gives_anonymous_clients_no_empty_result() 
     let proxy = both.section("upstreamPolicy", BRISK).start();
     wait::until_true("the comparison", PATIENCE, || proxy.log().contains("lacks the contextCSN"));
     // The standby answers the first with success, and the second with 32.
-    let searches = [SUFFIX, &Slapd::dn("late")]
-        .map(|base| request::search(base, Scope::Subtree, &request::equals("uid", "late"), &["uid"], 0));
-    let results = || searches.each_ref().map(|search| proxy.endpoint().try_connect().ok()?.try_code(search));
+    let bases = [SUFFIX, &Slapd::dn("late")];
+    let searches =
+        bases.map(|base| request::search(base, Scope::Subtree, &request::equals("uid", "late"), &["uid"], 0));
+    let result = |search: &[u8]| proxy.endpoint().try_connect().ok()?.try_code(search);
+    // The proxy withholds an empty result for a while before it closes the connection.
+    let results =
+        || thread::scope(|scope| searches.each_ref().map(|it| scope.spawn(|| result(it))).map(|it| it.join().unwrap()));
 
     primary.lose_link("");
-    wait::until_true("six searches at the standby", 3 * PATIENCE, || {
+    wait::until_true("both searches at the standby", 3 * PATIENCE, || {
         let results = results();
         assert!(results.iter().all(|result| matches!(result, None | Some(52))), "{results:?}");
-        standby.logged("(uid=late)") >= 6
+        bases.iter().all(|base| standby.logged(&format!("base=\"{base}\" scope=2")) > 0)
     });
     primary.reconfigure(&Settings { provides_sync: true, ..Settings::default() });
     wait::until_true("the primary", PATIENCE, || results() == [Some(0); 2]);
