@@ -17,6 +17,11 @@ macro_rules! tick {
                 Self(self.0.saturating_add(millis(duration)))
             }
 
+            /// Returns the tick that is `duration` earlier, or the first one.
+            pub fn before(self, duration: Duration) -> Self {
+                Self(self.0.saturating_sub(millis(duration)))
+            }
+
             /// Returns the time since `earlier`, or zero if it is in the future.
             pub fn since(self, earlier: Self) -> Duration {
                 Duration::from_millis(self.0.saturating_sub(earlier.0))

@@ -8,6 +8,7 @@ use super::{Next, Session};
 use crate::config::WhenDown;
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
 use crate::refusal::{Closing, End, Unanswered};
+use crate::upstream::health::address::Observation;
 
 /// While the port is open, a client that gets no answer keeps its connection for at least this long. Dovecot reconnects
 /// without a pause, and would do so hundreds of times a second.
@@ -39,12 +40,16 @@ impl Session {
         }
     }
 
-    /// Returns true if the port is closed, and a request that was sent at `since` will get no answer. Its client would
-    /// otherwise wait until TCP gives up, although its next address may work.
+    /// Reports a request that has waited since `since`. Returns true if the port is closed, and the request will get no
+    /// answer. Its client would otherwise wait until TCP gives up, although its next address may work.
     pub(super) fn waits_in_vain(&self, since: ProcessTick) -> bool {
+        let Some(attached) = self.link.attached().filter(|it| it.address().health().has_recent_failure()) else {
+            return false;
+        };
+        attached.target().observe(attached.address(), Observation::Unanswered { since });
         self.listener.when_down == WhenDown::Refuse
             && self.worker.shared.dialer.reachability.is_cut_off()
-            && self.link.attached().is_some_and(|it| it.address().has_lost_request(since, self.worker.now()))
+            && attached.address().has_lost_request(since, self.worker.now())
     }
 
     /// Waits until the client may see its connection end.

@@ -33,7 +33,7 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep:
         let targets = current();
         let now = dialer.clock.now();
         let may_close = reachability.has_ports() && !targets.iter().any(|target| target.state.leads_back());
-        let are_all_failing = may_close && targets.iter().all(|target| target.state.is_failing());
+        let are_all_failing = may_close && targets.are_all_failing();
         has_probe_failed &= are_all_failing;
         let is_cut_off = has_probe_failed && targets.iter().all(|target| target.state.is_unreachable(now));
         if reachability.set_cut_off(is_cut_off) && is_cut_off {

@@ -11,8 +11,6 @@ pub struct Reachability {
 #[derive(Default)]
 struct State {
     is_cut_off: bool,
-    /// Counts the times that the proxy was cut off.
-    outages: u64,
     /// Counts the probes that have reached a server.
     successes: u64,
     /// The listeners that close their port, and how many of them have not done so.
@@ -54,12 +52,6 @@ impl Reachability {
         self.until(State::are_ports_closed).await;
     }
 
-    /// Waits for the next time that the proxy is cut off.
-    pub async fn until_next_outage(&self) {
-        let before = self.state.borrow().outages;
-        self.until(|state| state.outages > before).await;
-    }
-
     async fn until(&self, holds: impl FnMut(&State) -> bool) {
         // Cannot fail, because `self` has the sender.
         let _ = self.state.subscribe().wait_for(holds).await;
@@ -79,11 +71,7 @@ impl Reachability {
 
     /// Returns true if that is a change.
     pub(super) fn set_cut_off(&self, is_cut_off: bool) -> bool {
-        self.state.send_if_modified(|state| {
-            let is_change = std::mem::replace(&mut state.is_cut_off, is_cut_off) != is_cut_off;
-            state.outages += u64::from(is_change && is_cut_off);
-            is_change
-        })
+        self.state.send_if_modified(|state| std::mem::replace(&mut state.is_cut_off, is_cut_off) != is_cut_off)
     }
 }
 

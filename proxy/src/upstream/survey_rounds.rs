@@ -28,7 +28,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 struct Surveyed<'a> {
     target: &'a Arc<Target>,
-    /// `None` if the proxy reads no accounts.
+    /// `None` if the proxy reads no accounts, or the server is stalled.
     result: Option<Result<Arc<Directory>, InquiryError>>,
     is_down: bool,
 }
@@ -79,14 +79,16 @@ async fn survey_all<'a>(dialer: &Dialer, targets: &'a Targets) -> Vec<Surveyed<'
     let limit = targets.policy.request_timeout_seconds.duration();
     let mut round = Vec::new();
     for target in targets.representatives() {
-        let result = match (&targets.reader, permits.try_take()) {
+        // The login would hold the service account's lease until its timeout, and delay the reads at the other servers.
+        let is_stalled = target.state.is_stalled() && targets.has_healthy_server();
+        let result = match (targets.reader.as_ref().filter(|_| !is_stalled), permits.try_take()) {
             (Some(reader), Some(permit)) => Some(unpooled_reads::survey(dialer, target, permit, reader, limit).await),
             (None, _) | (_, None) => None,
         };
         if let Some(reader) = &targets.reader {
             reader.note_survey_attempt();
         }
-        let is_down = matches!(&result, Some(Err(error)) if error.is_outage(target));
+        let is_down = is_stalled || matches!(&result, Some(Err(error)) if error.is_outage(target));
         round.push(Surveyed { target, result, is_down });
     }
     round

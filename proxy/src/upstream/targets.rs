@@ -363,7 +363,10 @@ impl Targets {
 
     /// Returns a server that lacks only its `contextCSN`, if all complete servers have lost their database.
     pub fn standby_for_searches(&self, now: ProcessTick) -> Option<&Arc<Target>> {
-        let standbys = self.iter().filter(|target| target.state.only_lacks_entries() && target.state.may_be_complete());
+        let can_be_tested = |it: &Arc<Address>| it.health().can_be_tested_by_search();
+        let standbys = self.iter().filter(|target| {
+            target.state.only_lacks_entries() && target.state.addresses.listed().iter().any(can_be_tested)
+        });
         let standby = standbys.min_by_key(|target| target.state.health().canary_logins.last_failed_test())?;
         let preferred = self.complete_addresses(now);
         (!preferred.is_empty() && preferred.iter().all(|it| it.health().has_lost_database(now))).then_some(standby)
@@ -413,8 +416,9 @@ impl Targets {
     pub fn begin_test(&self, target: &Target, address: &Address, now: ProcessTick) -> bool {
         // A test that times out costs its client the connection. Unless another server works, the client would stay
         // anyway, so in a pause of the only server the test could only do harm.
+        let may_be_at_limit = address.needs_sign_of_life(now) && address.health().rejects_connections();
         address.health().has_recent_failure()
-            && (self.has_serving_server() || address.needs_sign_of_life(now))
+            && (self.has_serving_server() || may_be_at_limit)
             && target.begin_test(address, &self.policy.health_check, now)
     }
 
@@ -451,6 +455,10 @@ impl Targets {
 
     pub fn has_healthy_server(&self) -> bool {
         self.list.iter().any(|target| target.state.is_healthy() && target.state.addresses.may_be_healthy())
+    }
+
+    pub fn are_all_failing(&self) -> bool {
+        self.list.iter().all(|target| target.state.is_failing())
     }
 
     pub fn are_all_down(&self) -> bool {

@@ -316,6 +316,7 @@ impl Worker {
         self.heartbeat.beat(now);
         self.scratch.borrow_mut().wipe();
         self.pool.sweep();
+        self.pool.test_failing_servers();
         if !self.is_draining() {
             self.pool.refill_reader_connections(self.shared.workers.get().map_or(1, Vec::len));
         }
@@ -324,8 +325,8 @@ impl Worker {
         let clients = workers.map(|worker| worker.sessions.load(Ordering::Relaxed)).sum();
         let mut limits = self.with_settings(|settings| settings.time_limits(clients, self.is_draining()));
         limits.has_connections_to_move |= self.shared.dialer.routes.has_retired();
-        limits.has_hopeless_waits = self.shared.dialer.reachability.is_cut_off()
-            || self.with_settings(|settings| settings.targets.standby_for_searches(now).is_some());
+        limits.has_hopeless_waits =
+            self.with_settings(|it| it.targets.are_all_failing() || it.targets.standby_for_searches(now).is_some());
         self.sessions.sweep(now, &limits);
     }
 

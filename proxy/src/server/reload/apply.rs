@@ -70,16 +70,19 @@ impl Reloader {
             if let Some(reader) = &targets.reader {
                 reader.follow_servers(targets.with_unlisted(), targets.preferred());
             }
-            // What only an unlisted server has shown must not count against the others until their next check.
-            checker::compare(&targets, None, self.shared.clock.now());
             let next = present.with_targets(targets);
             self.activate(&next);
+            // What only an unlisted server has shown must not count against the others until their next check.
+            checker::compare(&next.targets, None, self.shared.clock.now());
             self.shared.metrics.connections_limit(next.max_clients);
         }
     }
 
     fn activate(&self, next: &Arc<Settings>) {
         self.settings.store(next.clone());
+        for target in next.targets.with_unlisted() {
+            target.state.set_listed(next.targets.has_server_of(target));
+        }
         self.shared.order_all(&Order::UseSettings(next.clone()));
         let is_kept = |server: &str| next.targets.with_unlisted().any(|target| *target.name == *server);
         self.shared.gate.cache().retain_servers(is_kept);

@@ -1,7 +1,7 @@
 //! The simulated servers and DNS. The servers answer health checks and binds as slapd does, by default
 //! with ppolicy and syncrepl.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
@@ -29,7 +29,12 @@ pub enum Logged {
     Login {
         name: String,
     },
-    OldPasswordFailed,
+    OldPasswordFailed {
+        name: String,
+    },
+    ServiceAccountAccepted {
+        password: u32,
+    },
     ServiceAccountFailed {
         password: u32,
     },
@@ -37,6 +42,8 @@ pub enum Logged {
 
 pub struct Directory {
     pub site: watch::Sender<Site>,
+    /// True while the servers refuse new connections, and keep the open ones.
+    pub is_full: Cell<bool>,
     pub log: RefCell<Vec<(usize, Logged)>>,
 }
 
@@ -44,7 +51,7 @@ impl Network for Directory {
     fn connect(self: Rc<Self>, address: SocketAddr) -> io::Result<Pipe> {
         let number = (0..).find(|number| address_of(*number) == address.ip()).unwrap();
         let server = self.site.borrow().servers[number];
-        if server.condition == Condition::Refusing {
+        if server.condition == Condition::Refusing || self.is_full.get() {
             return Err(io::ErrorKind::ConnectionRefused.into());
         }
         let (near, far) = Pipe::pair();
@@ -158,9 +165,10 @@ impl Connection {
                 self.log(Logged::ServiceAccountFailed { password });
                 return code::INVALID_CREDENTIALS;
             }
+            self.log(Logged::ServiceAccountAccepted { password });
         } else if password != CORRECT {
             if password == OLD {
-                self.log(Logged::OldPasswordFailed);
+                self.log(Logged::OldPasswordFailed { name: name.to_owned() });
             }
             return code::INVALID_CREDENTIALS;
         }

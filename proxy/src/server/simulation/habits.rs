@@ -11,6 +11,15 @@ use super::site::BASE;
 /// sssd gives up a search after this time. Other clients wait for ever.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(6);
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Traffic {
+    /// Only phones bind.
+    Quiet,
+    BindsFirst,
+    /// Users are looked up with an anonymous search before they bind.
+    SearchesFirst,
+}
+
 pub struct Login {
     pub name: String,
     pub began: u64,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::client::Response;
 use super::directory::Logged;
-use super::habits::Login;
+use super::habits::{Login, Traffic};
 use super::member::Member;
 use super::run::Run;
 use super::site::{Condition, Data, Event, Naming, Site};
@@ -12,6 +12,8 @@ use crate::codec::code;
 
 /// The documented time in which the proxy follows any change.
 const FAILOVER_SECONDS: u64 = 30;
+/// A server without a `contextCSN` takes over after a pause of 25 s, when a client's request has tested it.
+const LAST_RESORT_SECONDS: u64 = 45;
 /// Enough for the checks that find a server empty.
 const DETECTION_SECONDS: u64 = 18;
 const UNLISTED_SECONDS: u64 = 300;
@@ -72,6 +74,7 @@ struct History {
 pub struct Oracle {
     pub now: u64,
     site: Site,
+    traffic: Traffic,
     histories: Vec<History>,
     last_event: u64,
     waiting: u64,
@@ -82,10 +85,14 @@ pub struct Oracle {
     test_logins: Vec<String>,
     /// When and where each password of the service account has failed.
     rejections: BTreeMap<u32, Vec<(u64, usize)>>,
+    /// The servers that have accepted each password of the service account.
+    acceptances: BTreeMap<u32, BTreeSet<usize>>,
+    has_changed_servers: bool,
     /// When a reload has removed a server, and which servers it has kept.
     removals: Vec<(u64, BTreeSet<usize>)>,
     last_in_use: BTreeSet<usize>,
     old_password_allowance: usize,
+    old_password_failures: BTreeMap<String, usize>,
     /// The password in the directory at the start.
     first_password: u32,
     has_edit: bool,
@@ -98,8 +105,9 @@ fn count(seconds: &mut u64, holds: bool, step: u64) {
 }
 
 impl Oracle {
-    pub fn new(site: Site) -> Self {
+    pub fn new(site: Site, traffic: Traffic) -> Self {
         Self {
+            traffic,
             now: 0,
             histories: vec![History::default(); site.servers.len()],
             last_event: 0,
@@ -108,6 +116,8 @@ impl Oracle {
             known_empty: BTreeSet::new(),
             test_logins: Vec::new(),
             rejections: BTreeMap::new(),
+            acceptances: BTreeMap::new(),
+            has_changed_servers: false,
             removals: Vec::new(),
             last_in_use: BTreeSet::new(),
             old_password_allowance: if site.servers.iter().all(|it| it.has_policy_control) {
@@ -115,6 +125,7 @@ impl Oracle {
             } else {
                 FAILURES_WITHOUT_CONTROL
             },
+            old_password_failures: BTreeMap::new(),
             first_password: site.directory_password,
             has_edit: false,
             has_trial: false,
@@ -129,6 +140,7 @@ impl Oracle {
             self.waiting = 0;
             self.has_edit = true;
         }
+        self.has_changed_servers |= matches!(event, Event::Add(_) | Event::Remove(_) | Event::List(_) | Event::Omit(_));
         if let Event::Remove(_) = event {
             self.old_password_allowance += 1;
         }
@@ -213,12 +225,12 @@ impl Oracle {
                 let witness = self.site.servers[complete];
                 let has_entries = witness.data == Data::Complete && witness.condition != Condition::Refusing;
                 // Only the `contextCSN` tells a complete server from one that has its base entry.
-                let differs = witness.has_context_csn || self.site.servers[empty].data == Data::Empty;
-                let is_comparable = has_entries && differs && (!witness.is_closed || can_log_in);
+                let differing = if witness.has_context_csn { u64::MAX } else { own.without_base };
+                let is_comparable = has_entries && differing > 0 && (!witness.is_closed || can_log_in);
                 let both_in_use = own.in_use.min(other.in_use);
                 if self.site.servers[empty].data == Data::Complete || !is_comparable || both_in_use == 0 {
                     self.known_empty.remove(&(empty, complete));
-                } else if own.visibly_empty.min(other.healthy).min(both_in_use) >= DETECTION_SECONDS {
+                } else if own.visibly_empty.min(differing).min(other.healthy).min(both_in_use) >= DETECTION_SECONDS {
                     self.known_empty.insert((empty, complete));
                 }
             }
@@ -241,9 +253,15 @@ impl Oracle {
     pub fn check_log(&mut self, server: usize, line: Logged) -> Result<(), Violation> {
         match line {
             Logged::Login { name } => return self.check_bind(server, name),
-            Logged::OldPasswordFailed => {
-                self.old_password_allowance =
-                    self.old_password_allowance.checked_sub(1).ok_or(Violation::OldPasswordFailedAgain)?;
+            Logged::OldPasswordFailed { name } => {
+                let failures = self.old_password_failures.entry(name).or_default();
+                *failures += 1;
+                if *failures > self.old_password_allowance {
+                    return Err(Violation::OldPasswordFailedAgain);
+                }
+            }
+            Logged::ServiceAccountAccepted { password } => {
+                _ = self.acceptances.entry(password).or_default().insert(server)
             }
             Logged::ServiceAccountFailed { password } => {
                 self.rejections.entry(password).or_default().push((self.now, server));
@@ -263,7 +281,7 @@ impl Oracle {
         let is_overtaken = self.has_edit && password >= self.first_password;
         let attempts = if is_overtaken { 2 * self.site.members + usize::from(self.has_trial) } else { 2 };
         let rejections = &self.rejections[&password];
-        let mut allowed = attempts;
+        let mut allowed = attempts + usize::from(self.may_be_behind(password));
         let mut last_move = 0;
         for (moved, kept) in self.removals.iter().filter(|(moved, _)| rejections[0].0 <= moved + RELOAD_SECONDS) {
             if !rejections
@@ -277,9 +295,17 @@ impl Oracle {
         allowed
     }
 
+    /// Returns true if a server that has never accepted the password has rejected it, and another has accepted it. The
+    /// first looks like a standby that is behind, and gets one more attempt when the servers change.
+    fn may_be_behind(&self, password: u32) -> bool {
+        let Some(accepting) = self.acceptances.get(&password) else { return false };
+        self.has_changed_servers && self.rejections[&password].iter().any(|(_, server)| !accepting.contains(server))
+    }
+
     fn check_bind(&mut self, server: usize, name: String) -> Result<(), Violation> {
         let witnesses = self.known_empty.iter().filter(|(empty, _)| *empty == server);
-        let mut slow: Vec<_> = witnesses.map(|(_, complete)| self.histories[*complete]).collect();
+        let preferred = witnesses.filter(|(_, complete)| !self.is_last_resort(*complete));
+        let mut slow: Vec<_> = preferred.map(|(_, complete)| self.histories[*complete]).collect();
         slow.retain(|it| it.without_long_silence > PAUSE_SECONDS);
         if slow.is_empty() {
             return Ok(());
@@ -300,14 +326,14 @@ impl Oracle {
     pub fn check_login(&self, login: &Login) -> Result<(), Violation> {
         let is_settled = login.began > self.last_event + FAILOVER_SECONDS;
         if let Some(search) = login.search {
-            self.check_search(search, is_settled)?;
+            self.check_search(search, login.began)?;
         }
         let was_test = self.test_logins.contains(&login.name);
         match login.response {
             None | Some(Response::Success(_)) => Ok(()),
             Some(Response::Invented(_)) => Err(Violation::InventedResult),
             Some(Response::Error(code::INVALID_CREDENTIALS)) if was_test => Err(Violation::CorrectPasswordRejected),
-            Some(_) if is_settled && self.has_healthy_server() && !self.has_undetectable_fault() => {
+            Some(_) if is_settled && self.has_healthy_server(login.began) && !self.has_undetectable_fault() => {
                 Err(Violation::LoginFailedBesideHealthyServer)
             }
             Some(_) => Ok(()),
@@ -315,7 +341,8 @@ impl Oracle {
     }
 
     /// A server that is closed to anonymous clients finds nothing for them without the proxy too.
-    fn check_search(&self, response: Response, is_settled: bool) -> Result<(), Violation> {
+    fn check_search(&self, response: Response, began: u64) -> Result<(), Violation> {
+        let is_settled = began > self.last_event + FAILOVER_SECONDS;
         let is_judged =
             is_settled && self.site.servers.iter().all(|it| !it.is_closed) && !self.has_undetectable_fault();
         let is_known_empty = |server| {
@@ -327,7 +354,7 @@ impl Oracle {
         match response {
             Response::Success(_) => Ok(()),
             Response::Invented(_) => Err(Violation::InventedResult),
-            _ if is_judged && self.has_healthy_server() => Err(Violation::SearchFailedBesideWorkingServer),
+            _ if is_judged && self.has_healthy_server(began) => Err(Violation::SearchFailedBesideWorkingServer),
             Response::NothingFound if is_judged && incomplete.all(is_known_empty) => {
                 Err(Violation::EmptyResultFromIncompleteServer)
             }
@@ -347,16 +374,26 @@ impl Oracle {
         })
     }
 
-    fn has_healthy_server(&self) -> bool {
-        self.histories.iter().any(|it| it.healthy.min(it.in_use) > FAILOVER_SECONDS)
+    /// Beside a server with a `contextCSN`, one without it counts as degraded.
+    fn is_last_resort(&self, server: usize) -> bool {
+        !self.site.servers[server].has_context_csn && self.site.servers.iter().any(|it| it.has_context_csn)
+    }
+
+    fn has_healthy_server(&self, at: u64) -> bool {
+        self.histories.iter().enumerate().any(|(number, it)| {
+            let is_tested = match self.traffic {
+                Traffic::Quiet => false,
+                Traffic::BindsFirst => true,
+                Traffic::SearchesFirst => !self.site.servers[number].is_closed,
+            };
+            let can_take_over = is_tested && at > self.last_event + LAST_RESORT_SECONDS;
+            it.healthy.min(it.in_use) > FAILOVER_SECONDS && (can_take_over || !self.is_last_resort(number))
+        })
     }
 
     pub fn check_client(&self, server: usize, is_connected: bool) -> Result<(), Violation> {
         let it = self.histories[server];
-        // Beside a server with a `contextCSN`, one without it is used only as a last resort.
-        let is_last_resort =
-            !self.site.servers[server].has_context_csn && self.site.servers.iter().any(|it| it.has_context_csn);
-        let must_stay = !is_last_resort
+        let must_stay = !self.is_last_resort(server)
             && it.healthy.min(it.configured).min(it.within_five_minutes) >= FAILOVER_SECONDS.min(self.now);
         let is_settled = self.now > self.last_event + FAILOVER_SECONDS;
         let has_failed = is_settled && self.site.servers[server].condition != Condition::Up && it.configured > 0;
@@ -365,7 +402,7 @@ impl Oracle {
             || (!self.site.servers[server].is_listed && it.unlisted_for_all > UNLISTED_SECONDS + FAILOVER_SECONDS);
         match is_connected {
             false if must_stay => Err(Violation::ClientLostHealthyServer),
-            true if must_leave && self.has_healthy_server() => Err(Violation::ClientStayedTooLong),
+            true if must_leave && self.has_healthy_server(self.now) => Err(Violation::ClientStayedTooLong),
             true | false => Ok(()),
         }
     }

@@ -25,7 +25,8 @@ pub struct Run {
 
 /// Starts `site`, and runs `scenario` in virtual time.
 pub fn simulate<T>(site: Site, scenario: impl AsyncFnOnce(&mut Run) -> T) -> T {
-    let directory = Rc::new(Directory { site: watch::Sender::new(site.clone()), log: RefCell::default() });
+    let directory =
+        Rc::new(Directory { site: watch::Sender::new(site.clone()), is_full: false.into(), log: RefCell::default() });
     simulated::install(&directory);
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build_local(LocalOptions::default());
     runtime.unwrap().block_on(async {

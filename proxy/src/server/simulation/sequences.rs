@@ -7,6 +7,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
+use super::habits::Traffic::{self, BindsFirst, Quiet, SearchesFirst};
 use super::site::Naming::{Discovered, Own, SharedName};
 use super::site::{Condition, Data, Event, Naming, Site};
 use super::story::Story;
@@ -64,14 +65,14 @@ fn sequences(site: &Site, depth: u64, filter: fn(&Event) -> bool) -> Vec<Vec<Eve
     all
 }
 
-fn enumerate(site: &Site, is_quiet: bool, depth: u64, filter: fn(&Event) -> bool) {
+fn enumerate(site: &Site, traffic: Traffic, depth: u64, filter: fn(&Event) -> bool) {
     let mut stories = Vec::new();
     for events in sequences(site, depth + number("EXTRA_EVENTS").unwrap_or(0), filter) {
         let mut steps: Vec<_> = events.iter().map(|event| (*event, 20)).collect();
         steps.last_mut().unwrap().1 = SETTLING_SECONDS;
         stories.push((
             format!("{events:?}"),
-            Story { site: site.clone(), is_quiet, searches_first: false, offset_milliseconds: 0, steps },
+            Story { site: site.clone(), traffic, has_new_phones: false, offset_milliseconds: 0, steps },
         ));
     }
     play_all(&stories);
@@ -84,32 +85,32 @@ fn is_edit(event: &Event) -> bool {
 #[test]
 fn guarantees_hold_for_each_event_beside_an_empty_server() {
     for naming in [Own, SharedName] {
-        enumerate(&Site::of(&[naming; 2]).after(Event::Holds(1, Data::Empty)), false, 1, |_| true);
+        enumerate(&Site::of(&[naming; 2]).after(Event::Holds(1, Data::Empty)), BindsFirst, 1, |_| true);
     }
     let partial = Site::of(&[Discovered; 2]).with_service_account().after(Event::Holds(0, Data::Partial));
-    enumerate(&partial, false, 1, |_| true);
+    enumerate(&partial, BindsFirst, 1, |_| true);
 }
 
 #[test]
 fn guarantees_hold_while_dns_omits_servers() {
-    enumerate(&Site::of(&[Discovered; 2]), false, 2, |it| is_edit(it) || matches!(it, Event::Becomes(0, _)));
+    enumerate(&Site::of(&[Discovered; 2]), BindsFirst, 2, |it| is_edit(it) || matches!(it, Event::Becomes(0, _)));
 }
 
 #[test]
 fn guarantees_hold_while_dns_rotates_quiet_servers() {
-    enumerate(&Site::of(&[Discovered; 2]), true, 3, is_edit);
+    enumerate(&Site::of(&[Discovered; 2]), Quiet, 3, is_edit);
 }
 
 #[test]
 fn guarantees_hold_for_moves_to_a_server_without_anonymous_access() {
     let site = Site::of(&[Own; 2]).with_service_account().after(Event::CloseToAnonymous(1));
-    enumerate(&site, false, 2, |it| is_edit(it) || *it == Event::Becomes(0, Condition::Refusing));
+    enumerate(&site, BindsFirst, 2, |it| is_edit(it) || *it == Event::Becomes(0, Condition::Refusing));
 }
 
 #[test]
 fn guarantees_hold_for_edits_with_a_rejected_service_account_password() {
     let site = Site { members: 2, ..Site::of(&[Own; 3]) }.with_service_account().after(Event::ChangePassword);
-    enumerate(&site, true, 2, is_edit);
+    enumerate(&site, Quiet, 2, is_edit);
 }
 
 #[test]
@@ -117,11 +118,11 @@ fn guarantees_hold_for_each_fault_beside_a_standby_of_another_kind() {
     let site = Site::of(&[Own; 2]).after(Event::LacksContextCsn(1)).after(Event::LacksPolicyControl(1));
     let mut stories = Vec::new();
     for fault in [Condition::Refusing, Condition::Silent, Condition::Stalled, Condition::Busy] {
-        for (shows_users, searches_first) in [(false, false), (true, false), (true, true)] {
+        for (shows_users, traffic) in [(false, BindsFirst), (true, BindsFirst), (true, SearchesFirst)] {
             let site = Site { shows_users, ..site.clone() };
             let steps = vec![(Event::Becomes(0, fault), 100), (Event::Becomes(0, Condition::Up), SETTLING_SECONDS)];
-            let label = format!("{fault:?} {shows_users} {searches_first}");
-            stories.push((label, Story { site, is_quiet: false, searches_first, offset_milliseconds: 0, steps }));
+            let label = format!("{fault:?} {shows_users} {traffic:?}");
+            stories.push((label, Story { site, traffic, has_new_phones: true, offset_milliseconds: 0, steps }));
         }
     }
     play_all(&stories);
@@ -159,9 +160,9 @@ fn story_of(seed: u64) -> Story {
         steps.push((event, seconds));
     }
     steps.last_mut().unwrap().1 += SETTLING_SECONDS;
-    let is_quiet = rng.random_bool(0.1);
+    let traffic = if rng.random_bool(0.1) { Quiet } else { BindsFirst };
     let offset_milliseconds = rng.random_range(0..5_000);
-    let story = Story { site, is_quiet, searches_first: false, offset_milliseconds, steps };
+    let story = Story { site, traffic, has_new_phones: false, offset_milliseconds, steps };
     if RARE_SEEDS.contains(&seed) { story } else { with_variety(story, rng) }
 }
 
@@ -176,7 +177,12 @@ fn with_variety(mut story: Story, rng: &mut ChaCha8Rng) -> Story {
     site.has_soft_lockout = site.has_service_account && rng.random_bool(0.3);
     site.shares_connections = rng.random_bool(0.2);
     site.shows_users = rng.random_bool(0.5);
-    story.searches_first = rng.random_bool(0.25);
+    if rng.random_bool(0.25) && story.traffic != Quiet {
+        story.traffic = SearchesFirst;
+    }
+    story.has_new_phones = rng.random_bool(0.7);
+    // Failover to a server without a `contextCSN` takes longer.
+    story.steps.last_mut().unwrap().1 += 15;
     story
 }
 

@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 
 use super::client::{Client, Response};
 use super::directory::OLD;
-use super::habits::{self, Login};
+use super::habits::{self, Login, Traffic};
 use super::oracle::{Oracle, Violation};
 use super::run::{Run, pass, simulate};
 use super::site::{BASE, Event, Site};
@@ -15,15 +15,15 @@ use super::site::{BASE, Event, Site};
 const WARM_UP_SECONDS: u64 = 20;
 const LOGIN_INTERVAL_SECONDS: u64 = 3;
 const PHONE_INTERVAL_SECONDS: u64 = 11;
+const NEW_PHONE_INTERVAL_SECONDS: u64 = 33;
 const POOL_CONNECTIONS: usize = 3;
 
 #[derive(Clone, Debug)]
 pub struct Story {
     pub site: Site,
-    /// At a quiet site, only the phone binds.
-    pub is_quiet: bool,
-    /// True if users are looked up with an anonymous search before they bind.
-    pub searches_first: bool,
+    pub traffic: Traffic,
+    /// True if further phones begin to send an old password, so that some first fail during a fault.
+    pub has_new_phones: bool,
     /// Shifts the events against the health checks, so that some interrupt a check.
     pub offset_milliseconds: u64,
     /// Each event with the seconds that follow it.
@@ -35,7 +35,7 @@ impl Story {
     pub fn play(&self) -> Result<String, String> {
         simulate(self.site.clone(), async |run| {
             tokio::time::sleep(Duration::from_millis(self.offset_milliseconds)).await;
-            let oracle = Oracle::new(self.site.clone());
+            let oracle = Oracle::new(self.site.clone(), self.traffic);
             let mut pool = JoinSet::new();
             for _ in 0..POOL_CONNECTIONS * usize::from(self.site.shares_connections) {
                 pool.spawn_local(habits::search_until_invented_result(run.members[0].clone()));
@@ -98,13 +98,18 @@ impl Stage<'_> {
     fn send_binds(&mut self) {
         let began = self.oracle.now;
         let member = &self.run.members[usize::try_from(began).unwrap() % self.run.members.len()];
-        if began.is_multiple_of(PHONE_INTERVAL_SECONDS)
-            && let Some(mut phone) = member.try_connect()
-        {
-            tokio::task::spawn_local(async move { phone.bind(&format!("uid=phone,{BASE}"), OLD).await });
+        let last_phone = if self.story.has_new_phones { began / NEW_PHONE_INTERVAL_SECONDS } else { 0 };
+        for number in (0..=last_phone).filter(|_| began.is_multiple_of(PHONE_INTERVAL_SECONDS)) {
+            if let Some(mut phone) = member.try_connect() {
+                tokio::task::spawn_local(async move { phone.bind(&format!("uid=phone{number},{BASE}"), OLD).await });
+            }
         }
-        if began.is_multiple_of(LOGIN_INTERVAL_SECONDS) && !self.story.is_quiet {
-            self.logins.spawn_local(habits::log_in(member.clone(), began, self.story.searches_first));
+        if began.is_multiple_of(LOGIN_INTERVAL_SECONDS) && self.story.traffic != Traffic::Quiet {
+            self.logins.spawn_local(habits::log_in(
+                member.clone(),
+                began,
+                self.story.traffic == Traffic::SearchesFirst,
+            ));
         }
     }
 

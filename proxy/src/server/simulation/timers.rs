@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::client::Client;
 use super::client::Response::{self, Success};
@@ -15,7 +15,7 @@ use super::site::Event::{
     Add, Becomes, ChangePassword, CloseToAnonymous, Holds, LacksContextCsn, List, Omit, OpenToAnonymous, Remove,
     Rename, SavePassword,
 };
-use super::site::Naming::{Discovered, Own};
+use super::site::Naming::{Discovered, Own, SharedName};
 use super::site::{BASE, Data, FIRST_USER, Site};
 use crate::codec::code::{BUSY, INVALID_CREDENTIALS, NO_SUCH_OBJECT};
 
@@ -133,7 +133,8 @@ fn a_standby_that_only_looks_empty_takes_over_from_a_primary_that_does_not_recov
                     tokio::join!(phone.bind("uid=phone", OLD), pass(14));
                 }
                 run.members[0].connect().bind("uid=phone", OLD).await;
-                let failures = run.directory.log.take().into_iter().filter(|it| it.1 == Logged::OldPasswordFailed);
+                let failures =
+                    run.directory.log.take().into_iter().filter(|it| matches!(it.1, Logged::OldPasswordFailed { .. }));
                 assert_eq!(failures.count(), 1, "{fault:?} {appearance:?}");
                 log_in(run, 0, 1).await;
                 pass(2).await;
@@ -185,7 +186,10 @@ fn an_old_password_fails_once_in_the_cluster_at_a_standby_that_only_looks_empty(
             );
             pass(1).await;
         }
-        assert_eq!(run.directory.log.take().iter().filter(|it| it.1 == Logged::OldPasswordFailed).count(), 1);
+        assert_eq!(
+            run.directory.log.take().iter().filter(|it| matches!(it.1, Logged::OldPasswordFailed { .. })).count(),
+            1
+        );
     });
 }
 
@@ -278,6 +282,66 @@ fn the_port_closes_before_the_client_that_finds_no_server_and_reopens_within_a_s
         pass(1).await;
         log_in(run, 0, 1).await;
     });
+}
+
+#[test]
+fn a_search_outlasts_a_pause_of_24_seconds_that_begins_long_after_the_last_answer() {
+    for quiet_seconds in 20..25 {
+        simulate(Site::of(&[Own]), async |run| {
+            let mut client = log_in(run, 0, 0).await;
+            pass(quiet_seconds).await;
+            run.apply(Becomes(0, Silent));
+            let pause = async {
+                pass(24).await;
+                run.apply(Becomes(0, Up));
+            };
+            assert_eq!(tokio::join!(client.find_user(), pause).0, Success(0), "{quiet_seconds}");
+        });
+    }
+}
+
+#[test]
+fn a_login_outlasts_a_pause_beside_an_address_that_never_answers() {
+    simulate(Site::of(&[SharedName; 2]).after(Becomes(1, Silent)), async |run| {
+        pass(60).await;
+        run.apply(Becomes(0, Silent));
+        pass(8).await;
+        let mut client = run.members[0].connect();
+        let pause = async {
+            pass(8).await;
+            run.apply(Becomes(0, Up));
+        };
+        assert_eq!(tokio::join!(client.bind(FIRST_USER, CORRECT), pause).0, Success(0));
+    });
+}
+
+#[test]
+fn the_port_reopens_when_the_last_of_many_addresses_returns() {
+    let site = (0..6).fold(Site::of(&[SharedName; 6]), |site, server| site.after(Becomes(server, Refusing)));
+    simulate(site, async |run| {
+        pass(20).await;
+        assert!(!run.members[0].is_port_open());
+        run.apply(Becomes(5, Up));
+        pass(1).await;
+        log_in(run, 0, 5).await;
+    });
+}
+
+#[test]
+fn the_port_stays_open_while_a_server_at_its_limit_serves_an_open_connection() {
+    for (has_health_checks, stays_connected) in [(true, false), (true, true), (false, true)] {
+        simulate(Site { has_health_checks, ..Site::of(&[Own]) }, async |run| {
+            let _client = Some(log_in(run, 0, 0).await).filter(|_| stays_connected);
+            pass(if stays_connected { 40 } else { 1 }).await;
+            run.directory.is_full.set(true);
+            let response = run.members[0].connect().find_user().await;
+            assert_eq!(response, if stays_connected { Response::Disconnected } else { Success(0) });
+            for _ in 0..400 {
+                sleep(Duration::from_millis(250)).await;
+                assert!(run.members[0].is_port_open(), "{has_health_checks} {stays_connected}");
+            }
+        });
+    }
 }
 
 #[test]

@@ -40,7 +40,7 @@ const URGENT_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_STARTUP: Duration = Duration::from_secs(30);
 /// The most addresses of one server that are checked, apart from those with connections. The name of a domain may have
 /// dozens.
-pub(super) const MAX_ADDRESSES: usize = 4;
+const MAX_ADDRESSES: usize = 4;
 const CERTIFICATE_WARNING_SECONDS: i64 = 7 * 86_400;
 
 /// One round of checks.
@@ -270,12 +270,11 @@ pub fn compare(targets: &Targets, checked: Option<(&Arc<Target>, &HealthCheck)>,
     let is_checked = |target: &Arc<Target>| checked.is_some_and(|(it, _)| Arc::ptr_eq(target, it));
     let others = targets.checked().filter(|target| !is_checked(target));
     let servers: Vec<_> = others.map(|target| (target, &targets.policy.health_check)).chain(checked).collect();
-    let is_listed = |target: &Arc<Target>| !targets.unlisted().any(|it| Arc::ptr_eq(&it.state, &target.state));
     let with_view = |address: Arc<Address>| {
         let views = address.health().views_for_comparison(address.last_heard(), now);
         Some((address, views?))
     };
-    let witnesses = servers.iter().filter(|(target, _)| is_listed(target));
+    let witnesses = servers.iter().filter(|(target, _)| target.state.is_listed());
     let views: Vec<_> = witnesses.flat_map(|(it, _)| it.state.addresses.listed()).filter_map(with_view).collect();
     for (target, policy) in servers {
         for address in target.state.addresses.all() {

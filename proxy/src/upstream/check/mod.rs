@@ -90,6 +90,11 @@ impl CheckError {
         let is_in_use = |health: &AddressHealth| health.has_worked() && !health.is_down();
         let was_in_use = is_in_use(&address.health());
         target.observe(address, Observation::Failed { failure, policy, now });
+        if let Self::Connect(ConnectError::Timeout(waited) | ConnectError::Tls(TlsFault::Silent(waited)))
+        | Self::Exchange(ExchangeError::Timeout(waited)) = self
+        {
+            target.observe(address, Observation::Unanswered { since: now.before(*waited) });
+        }
         let has_gone = was_in_use && !is_in_use(&address.health());
         if has_gone && target.state.addresses.may_be_healthy() {
             let (upstream, address) = (&*target.upstream, address.socket.map(tracing::field::display));

@@ -1,11 +1,10 @@
-//! The probe that decides whether the port is open: a read of the rootDSE at every server.
+//! The probe that decides whether the port is open: a read of the rootDSE at every address of every server.
 
 use std::sync::Arc;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
-use super::checker::MAX_ADDRESSES;
 use super::diagnosis::diagnose;
 use super::{CheckError, read_root_at, send_unbind};
 use crate::upstream::connection::connect::Dialer;
@@ -37,7 +36,7 @@ async fn reaches(dialer: &Dialer, target: &Arc<Target>, targets: &Targets) -> bo
         let read = read_root_at(dialer, target, address.clone(), &targets.check_mark, FirstUse::Check, limit).await;
         (address, read)
     };
-    let mut probes: FuturesUnordered<_> = addresses.into_iter().take(MAX_ADDRESSES).map(probe).collect();
+    let mut probes: FuturesUnordered<_> = addresses.into_iter().map(probe).collect();
     let mut is_silent = false;
     while let Some((address, read)) = probes.next().await {
         match read {

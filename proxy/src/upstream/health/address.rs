@@ -23,6 +23,8 @@ pub enum Observation<'a> {
     Answered,
     /// A check or a connection has failed, or a bind has timed out while nothing else was answered.
     Failed { failure: Failure, policy: &'a HealthCheck, now: ProcessTick },
+    /// During an outage, a request or a connection attempt has waited in vain.
+    Unanswered { since: ProcessTick },
     /// New connections fail, but one that was already open has answered. See [`AddressHealth::begin_test`].
     PassedTest { now: ProcessTick },
     /// A health check has succeeded.
@@ -86,6 +88,9 @@ impl AddressHealth {
         match observation {
             Observation::Answered => self.record_success(),
             Observation::Failed { failure, policy, now } => self.failed(failure, policy, now),
+            Observation::Unanswered { since } => {
+                self.outage.iter_mut().for_each(|outage| outage.unanswered_since = outage.unanswered_since.min(since));
+            }
             Observation::PassedTest { now } => self.outage.iter_mut().for_each(|outage| outage.pass_test(now)),
             Observation::Checked { view, began } => {
                 self.record_check(view, began);
@@ -149,6 +154,16 @@ impl AddressHealth {
             let last_check = self.last_checks.as_ref().map_or(outage.since, |last_checks| last_checks.at);
             outage.is_long_silence(last_check.max(last_heard), now)
         })
+    }
+
+    /// Returns the time of the first failure since the last success.
+    pub fn failing_since(&self) -> Option<ProcessTick> {
+        self.outage.map(|outage| outage.since)
+    }
+
+    /// Returns the time of the oldest [`Observation::Unanswered`], if connections time out.
+    pub fn unanswered_since(&self) -> Option<ProcessTick> {
+        self.outage.filter(|outage| outage.last == Failure::Timeout).map(|outage| outage.unanswered_since)
     }
 
     pub fn has_worked(&self) -> bool {
@@ -237,11 +252,14 @@ impl AddressHealth {
             && now.since(self.last_found_data) >= MAX_SERVER_PAUSE
     }
 
-    /// Returns true if it responds, shows its base entry to anonymous clients, and lacks only its `contextCSN`.
+    /// Returns true if it responds, and lacks only its `contextCSN`.
     pub fn may_be_complete(&self) -> bool {
-        self.sickness_by_checks() == Some(Sickness::Incomplete)
-            && self.may_have_users()
-            && self.answered_view().is_some_and(View::shows_base_to_anonymous)
+        self.sickness_by_checks() == Some(Sickness::Incomplete) && self.may_have_users()
+    }
+
+    /// Returns true if an anonymous search can show whether it has its entries.
+    pub fn can_be_tested_by_search(&self) -> bool {
+        self.may_be_complete() && self.answered_view().is_some_and(View::shows_base_to_anonymous)
     }
 
     /// Returns true if the health checks read this entry as a base.

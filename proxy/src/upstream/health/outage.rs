@@ -27,6 +27,8 @@ pub enum Failure {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Outage {
     pub(super) since: ProcessTick,
+    /// When the oldest request or connection attempt began that is known to have got no answer.
+    pub(super) unanswered_since: ProcessTick,
     failures: u32,
     pub(super) last: Failure,
     pub(super) is_down: bool,
@@ -38,8 +40,15 @@ pub(super) struct Outage {
 impl Outage {
     /// Returns the outage that `failure` begins or prolongs.
     pub(super) fn after(before: Option<Self>, failure: Failure, policy: &HealthCheck, now: ProcessTick) -> Self {
-        let first =
-            Self { since: now, failures: 0, last: failure, is_down: false, last_test: None, last_passed_test: None };
+        let first = Self {
+            since: now,
+            unanswered_since: now,
+            failures: 0,
+            last: failure,
+            is_down: false,
+            last_test: None,
+            last_passed_test: None,
+        };
         let outage = before.unwrap_or(first);
         let failures = outage.failures.saturating_add(1);
         Self { failures, last: failure, is_down: failures >= policy.failure_threshold, ..outage }

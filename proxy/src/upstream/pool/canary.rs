@@ -34,7 +34,7 @@ impl Pool {
     /// Checks out a connection to the standby that anonymous searches are to test, if there is one.
     pub async fn checkout_for_test_search(&self) -> Option<Box<ExclusiveConnection>> {
         let connection = self.checkout_for_test(&self.routing.standby_for_searches()?, Need::Anonymous).await?;
-        let is_fit = connection.address.health().may_be_complete();
+        let is_fit = connection.address.health().can_be_tested_by_search();
         is_fit.then(|| ExclusiveConnection::new(connection))
     }
 

@@ -13,6 +13,7 @@ use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::connection::probe::PROBE_TIMEOUT;
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::server::Target;
+use crate::upstream::server::addresses::{Address, MIN_WAIT_FOR_SILENT_SERVER};
 use crate::upstream::server::permits::{Grant, Permit};
 use crate::upstream::server::session_slots::SessionSlot;
 
@@ -148,7 +149,8 @@ impl Pool {
         false
     }
 
-    /// Opens a connection. The attempt ends when the port closes, so that its client can try its next address.
+    /// Opens a connection. The attempt ends early if the port is closed and the server has not merely paused, so that
+    /// its client can try its next address.
     pub(super) async fn open(
         &self,
         target: &Arc<Target>,
@@ -156,10 +158,21 @@ impl Pool {
         options: ConnectOptions,
         timeouts: ConnectTimeouts,
     ) -> Result<UpstreamConnection, Failure> {
+        let in_vain = async {
+            let has_outlasted_pause = |address: &Arc<Address>| address.has_outlasted_pause(self.now());
+            loop {
+                tokio::time::sleep(MIN_WAIT_FOR_SILENT_SERVER).await;
+                if self.dialer.reachability.is_cut_off()
+                    && target.state.addresses.listed().iter().all(has_outlasted_pause)
+                {
+                    return;
+                }
+            }
+        };
         tokio::select! {
             biased;
             opened = self.connect(target, permit, options, timeouts) => opened,
-            () = self.dialer.reachability.until_next_outage() => Err(Failure::Unreachable),
+            () = in_vain => Err(Failure::Unreachable),
         }
     }
 

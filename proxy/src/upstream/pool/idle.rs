@@ -9,6 +9,7 @@ use bindproxy_core::time::ProcessTick;
 use super::{Need, Pool};
 use crate::net::stream::Liveness;
 use crate::upstream::connection::exclusive::ExclusiveConnection;
+use crate::upstream::connection::probe::PROBE_TIMEOUT;
 use crate::upstream::connection::{PROBE_AFTER_IDLE, UpstreamConnection};
 use crate::upstream::health::address::Observation;
 use crate::upstream::server::Target;
@@ -126,6 +127,25 @@ impl Pool {
         self.idle.borrow_mut().retain(|_, idle| !idle.is_empty());
         // Dropped outside the borrow: a permit that is given back may wake a session of this worker.
         drop(closing);
+    }
+
+    /// Probes an idle connection to each server that would otherwise count as unreachable. If the pool holds the last
+    /// connections that a server allows, only these can show that it works.
+    pub fn test_failing_servers(self: &Rc<Self>) {
+        let (targets, now) = (self.routing.targets(), self.now());
+        if !targets.are_all_failing() {
+            return;
+        }
+        for target in targets.iter() {
+            let choose = |idle: &[UpstreamConnection]| idle.iter().rposition(|it| it.address.needs_sign_of_life(now));
+            let Some(mut connection) = self.take_chosen(target, now, choose) else { continue };
+            let pool = self.clone();
+            tokio::task::spawn_local(async move {
+                if connection.probe(PROBE_TIMEOUT).await.is_ok() {
+                    pool.take_back(connection);
+                }
+            });
+        }
     }
 
     /// Closes the connections to `target` that have been idle for `least` or longer. If a firewall has dropped one of

@@ -74,6 +74,7 @@ impl Routing {
             if target.state.answer_count() == outcome.answers_before {
                 target.record_health(Err(Some(silence(limit))), policy);
                 target.observe(address, Observation::Failed { failure: Failure::Timeout, policy, now });
+                target.observe(address, Observation::Unanswered { since: now.before(limit) });
             }
             target.observe(address, Observation::BindTimedOut { login: hash_of(bind), limit, policy, now });
             self.tell_others(address, bind, false);

@@ -64,7 +64,11 @@ impl Routing {
             let may_have_users = state.addresses.listed().iter().any(|it| it.health().may_have_users());
             state.only_lacks_entries() && may_have_users && !state.health().canary_logins.has_rejected(hash_of(bind))
         });
-        candidates.min_by_key(|target| target.state.health().canary_logins.last_failed_test()).cloned()
+        let rank = |target: &&Arc<Target>| {
+            let last_failed_test = target.state.health().canary_logins.last_failed_test();
+            (last_failed_test, !target.state.may_be_complete())
+        };
+        candidates.min_by_key(rank).cloned()
     }
 
     /// Returns a server that lacks only its `contextCSN`, if an anonymous search would fail at all others.

@@ -22,7 +22,9 @@ use crate::upstream::health::view::BindAnswer;
 const LAST_HEARD_RESOLUTION_MILLISECONDS: u64 = 100;
 
 /// A request that is sent to a server after a long silence still gets this time for its answer.
-const MIN_WAIT_FOR_SILENT_SERVER: Duration = Duration::from_secs(1);
+pub const MIN_WAIT_FOR_SILENT_SERVER: Duration = Duration::from_secs(1);
+/// The time in which an open connection is tested at a server that takes no new ones.
+const SIGN_OF_LIFE_TIME: Duration = Duration::from_secs(10);
 
 /// One address, as all workers see it.
 #[derive(Debug)]
@@ -185,24 +187,29 @@ impl Address {
     /// Returns true if it rejects new connections, and serves no client on an open one either. A server at its limit of
     /// connections still does, and any client can bring a server to that limit.
     fn is_gone(&self, now: ProcessTick) -> bool {
-        let may_serve = self.has_connections() && self.silence(now) < MAX_SERVER_PAUSE;
+        let is_silent = self.silence(now) >= MAX_SERVER_PAUSE;
         let health = self.health();
+        let is_tested = health.failing_since().is_some_and(|since| now.since(since) >= SIGN_OF_LIFE_TIME);
+        let may_serve = self.has_connections() && !(is_silent && is_tested);
         health.rejects_connections() && (!may_serve || health.is_untrusted())
     }
 
-    /// Returns true if it has been silent for longer than a pause lasts, so that a request that was sent at `since` will
-    /// get no answer.
-    pub fn has_lost_request(&self, since: ProcessTick, now: ProcessTick) -> bool {
-        let is_silent = self.silence(now) >= MAX_SERVER_PAUSE;
-        let health = self.health();
-        // A server at its limit of connections may be silent only because it has had nothing to do.
-        let patience = if health.rejects_connections() { MAX_SERVER_PAUSE } else { MIN_WAIT_FOR_SILENT_SERVER };
-        is_silent && health.has_recent_failure() && now.since(since) >= patience
+    /// Returns true if it has left requests unanswered for longer than a pause lasts. The time since its last answer does
+    /// not show that, because it may have had nothing to do.
+    pub fn has_outlasted_pause(&self, now: ProcessTick) -> bool {
+        let since = self.health().unanswered_since();
+        since.is_some_and(|since| now.since(since).min(self.silence(now)) >= MAX_SERVER_PAUSE)
     }
 
-    /// Returns true if it will soon count as gone, unless an open connection shows that it still serves its clients.
+    /// Returns true if a request that was sent at `since` will get no answer.
+    pub fn has_lost_request(&self, since: ProcessTick, now: ProcessTick) -> bool {
+        let patience = if self.has_outlasted_pause(now) { MIN_WAIT_FOR_SILENT_SERVER } else { MAX_SERVER_PAUSE };
+        self.silence(now) >= MAX_SERVER_PAUSE && self.health().has_recent_failure() && now.since(since) >= patience
+    }
+
+    /// Returns true if it will soon be given up, unless an open connection shows that it still serves its clients.
     pub(in crate::upstream) fn needs_sign_of_life(&self, now: ProcessTick) -> bool {
-        self.silence(now) >= MAX_SERVER_PAUSE * 3 / 5 && self.health().rejects_connections()
+        self.silence(now) + SIGN_OF_LIFE_TIME >= MAX_SERVER_PAUSE && self.health().has_recent_failure()
     }
 
     pub(in crate::upstream) fn has_break_since(&self, time: ProcessTick) -> bool {

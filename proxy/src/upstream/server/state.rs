@@ -37,6 +37,8 @@ pub struct TargetState {
     is_sick: AtomicBool,
     watches_logins: AtomicBool,
     watches_suffixes: AtomicBool,
+    /// False while DNS omits the server. A health check that began earlier cannot tell that from its list of servers.
+    is_listed: AtomicBool,
     /// Limits the connection attempts while the server is down.
     pub(in crate::upstream) connects_while_down: Semaphore,
     idle_limit: Mutex<IdleLimit>,
@@ -62,6 +64,7 @@ impl TargetState {
             is_sick: AtomicBool::new(false),
             watches_logins: AtomicBool::new(false),
             watches_suffixes: AtomicBool::new(false),
+            is_listed: AtomicBool::new(true),
             connects_while_down: Semaphore::new(MAX_CONNECTS_WHILE_DOWN),
             idle_limit: Mutex::new(IdleLimit::default()),
             answers: AtomicU64::new(0),
@@ -101,6 +104,14 @@ impl TargetState {
     /// Returns the earliest end of the certificates that the server has shown, in seconds since 1970.
     pub fn certificate_expiry(&self) -> Option<i64> {
         self.addresses.listed().iter().filter_map(|address| *address.certificate_expiry.lock()).min()
+    }
+
+    pub fn is_listed(&self) -> bool {
+        self.is_listed.load(Ordering::Relaxed)
+    }
+
+    pub fn set_listed(&self, is_listed: bool) {
+        self.is_listed.store(is_listed, Ordering::Relaxed);
     }
 
     pub fn is_up(&self) -> bool {
@@ -155,6 +166,11 @@ impl TargetState {
         self.is_sick.load(Ordering::Relaxed)
             && self.is_up()
             && self.addresses.listed().iter().all(|it| it.lacks_entries())
+    }
+
+    /// Returns true if the server is degraded, and an address answers only for its rootDSE.
+    pub fn is_stalled(&self) -> bool {
+        self.is_sick.load(Ordering::Relaxed) && self.addresses.listed().iter().any(|address| address.is_stalled())
     }
 
     /// Returns true if an address responds, and lacks only its `contextCSN`.

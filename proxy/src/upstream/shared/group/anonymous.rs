@@ -39,13 +39,16 @@ impl Group {
     pub async fn anonymous_connection(self: &Rc<Self>) -> Result<Found, CheckoutError> {
         let is_good = |shared: &&Rc<SharedConnection>| shared.is_serving() && shared.has_good_server();
         let good = || self.connections.borrow().iter().find(is_good).cloned();
-        let other = self.opening.first.borrow().clone().filter(|other| other.has_changed().is_ok());
-        if good().is_none()
-            && let Some(mut other) = other
-            && let Ok(failed) = other.wait_for(Option::is_some).await
-            && let Some(error) = &*failed
-        {
-            return Err(error.clone());
+        let pool = &self.resources.pool;
+        // The other session may have chosen its servers long before this one came, so an early error is not the last word.
+        let retry_until = pool.now().after(pool.routing.targets().connection_wait() / 2);
+        for is_first_wait in [true, false] {
+            let other = self.opening.first.borrow().clone().filter(|other| other.has_changed().is_ok());
+            let Some(mut other) = other.filter(|_| good().is_none()) else { break };
+            let Some(error) = other.wait_for(Option::is_some).await.ok().and_then(|error| error.clone()) else { break };
+            if !is_first_wait || pool.now() > retry_until {
+                return Err(error);
+            }
         }
         if let Some(shared) = good() {
             return Ok(Found::Shared(shared));
