@@ -1,6 +1,8 @@
 //! Keeps the port of a listener closed while no directory server can be reached. A client that tries its next server
 //! only when a connection is refused would otherwise stay with a proxy that cannot serve it.
 
+use std::fs;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, lchown};
 use std::time::Duration;
 
 use super::bind_sockets::{self, BindError, BoundSocket};
@@ -31,7 +33,7 @@ impl Reopening {
     pub(super) async fn when_up(&self, port: &Port<'_>) -> BoundSocket {
         // Bind the port now, but do not listen yet. Otherwise another process could take it and receive the clients'
         // passwords, or the kernel could give it to an outgoing connection.
-        let mut bound = bind_sockets::bind(self.index, &self.listener).inspect(|it| it.reserve(true)).ok();
+        let mut bound = self.bind().inspect(|it| it.reserve(true)).ok();
         let listener = &self.listener.name;
         tracing::warn!(%listener, "all directory servers are down, so the listener refuses connections");
         port.stay_closed().await;
@@ -49,8 +51,22 @@ impl Reopening {
         }
     }
 
+    /// A Unix socket needs a new file. It keeps the group and the mode of the old one, which a service manager may have set
+    /// after the start.
+    fn bind(&self) -> Result<BoundSocket, BindError> {
+        let old_file = self.listener.socket.as_ref().and_then(|path| Some((path, fs::symlink_metadata(path).ok()?)));
+        let socket = bind_sockets::bind(self.index, &self.listener)?;
+        if let Some((path, old)) = old_file.filter(|(_, old)| old.file_type().is_socket())
+            && let Err(error) =
+                lchown(path, None, Some(old.gid())).and_then(|()| fs::set_permissions(path, old.permissions()))
+        {
+            tracing::warn!(listener = %self.listener.name, %error, "cannot restore the group and the mode of the socket");
+        }
+        Ok(socket)
+    }
+
     fn listen(&self, bound: Option<BoundSocket>) -> Result<BoundSocket, BindError> {
-        let socket = bound.map_or_else(|| bind_sockets::bind(self.index, &self.listener), Ok)?;
+        let socket = bound.map_or_else(|| self.bind(), Ok)?;
         socket.reserve(false);
         bind_sockets::listen(self.index, &socket).map(|()| socket)
     }

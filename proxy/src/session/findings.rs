@@ -11,21 +11,25 @@ pub struct Findings {
     pub address: Arc<Address>,
     /// True if the search tests a standby, so that an empty result is no answer.
     pub is_test: bool,
-    pub has_entry: bool,
-    /// True if the search has found more than the rootDSE and the base entries, which an incomplete server has too.
+    /// True if the search has found more than containers, which an incomplete server has too.
     pub has_data: bool,
 }
 
 impl Findings {
     pub fn at(address: Arc<Address>, is_test: bool) -> Self {
-        Self { address, is_test, has_entry: false, has_data: false }
+        Self { address, is_test, has_data: false }
     }
 
     /// Takes the start of an answer that is not the final one.
     pub fn add(&mut self, message: &[u8], peek: &Peek) {
         if peek.op == op::SEARCH_RESULT_ENTRY && !self.has_data {
-            self.has_entry = true;
-            self.has_data = Entry::name_in(message, peek).is_some_and(|name| !self.address.health().is_base(name));
+            let is_data = |name| !is_container(name) && !self.address.health().is_base(name);
+            self.has_data = Entry::name_in(message, peek).is_some_and(is_data);
         }
     }
+}
+
+fn is_container(name: &[u8]) -> bool {
+    let attribute = name.split(|byte| *byte == b'=').next().unwrap_or_default().trim_ascii();
+    ["ou", "dc", "o", "c", "l"].iter().any(|container| attribute.eq_ignore_ascii_case(container.as_bytes()))
 }

@@ -22,6 +22,7 @@ impl Session {
         if let end @ (Next::End(_) | Next::Disconnect(_)) = self.review_withheld_results() {
             return end;
         }
+        self.report_slow_requests(false);
         if let Some(since) = self.operations.waiting_since().or(self.link.is_mid_message().then_some(ProcessTick(0)))
             && (self.waits_in_vain(since) || self.waits_beside_untested_standby(since))
         {

@@ -233,6 +233,7 @@ impl Session {
         let mut body = &request[peek.op_offset..];
         let target = element::take(&mut body).ok().and_then(|abandon| element::integer(abandon.body).ok());
         let Some(target) = target.map(i32::cast_unsigned) else { return };
+        self.report_slow_requests(true);
         // An abandon gets no answer, and has no effect on a bind or an answered operation (RFC 4511 section 4.11).
         if self.operations.abandon(target, peek.message_id) && self.link.note_abandoned(target) {
             to_upstream.extend_from_slice(request);

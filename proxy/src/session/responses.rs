@@ -133,7 +133,7 @@ impl Session {
             let result = code.map_or(UpstreamResult::Other, UpstreamResult::from_code);
             attached.target().metrics.answered(kind, result, taken, count);
             if let Some(code @ 1..) = code {
-                attached.target().request_answered(attached.address(), code);
+                attached.target().request_answered(attached.address(), code, self.worker.now());
                 // GLAuth closes the connection after it has refused a search. A bind that is sent on it next would be
                 // lost.
                 if request == op::SEARCH_REQUEST && attached.address().after_refusal.closes() {

@@ -6,6 +6,8 @@
 //! is withheld until another search finds something. The client is not disconnected at once, because sssd begins each
 //! connection with a search for sudo rules, and would never get to the one for its user.
 
+use std::time::Duration;
+
 use bindproxy_core::time::ProcessTick;
 
 use super::findings::Findings;
@@ -15,6 +17,9 @@ use crate::codec::{breadth, code, op, result};
 use crate::metrics::UpstreamResult;
 use crate::refusal::Unanswered;
 use crate::upstream::health::address::Observation;
+
+/// A client that gives up sooner says nothing about the server.
+const MIN_WAIT_OF_CLIENT: Duration = Duration::from_secs(1);
 
 impl Session {
     /// Follows the request that was just forwarded, if it is a search at a server that is not healthy.
@@ -35,14 +40,15 @@ impl Session {
         peek: &Peek,
         now: ProcessTick,
     ) -> bool {
-        let Findings { address, is_test, has_entry, has_data } = findings;
+        let Findings { address, is_test, has_data } = findings;
         let Some(attached) = self.link.attached() else { return false };
-        if has_data {
-            let observation = if is_test { Observation::ShowedEntry } else { Observation::SearchFoundData { now } };
-            attached.target().observe(&address, observation);
+        let result = result::code_of(message, peek);
+        if is_test && has_data {
+            attached.target().observe(&address, Observation::ShowedEntry);
+        } else if !is_test && result == Some(code::SUCCESS) {
+            attached.target().observe(&address, Observation::SearchSucceeded { now });
         }
-        let is_empty =
-            !has_entry && matches!(result::code_of(message, peek), Some(code::SUCCESS | code::NO_SUCH_OBJECT) | None);
+        let is_empty = !has_data && matches!(result, Some(code::SUCCESS | code::NO_SUCH_OBJECT) | None);
         if !(is_test && is_empty && address.lacks_entries()) {
             return false;
         }
@@ -70,6 +76,17 @@ impl Session {
         }
         self.handle.follow_server_at_next_sweep();
         Next::Continue
+    }
+
+    /// Reports the outstanding requests if the client gives them up, or if they have waited for `requestTimeoutSeconds`. A
+    /// primary that is too slow for the checks may still be fast enough for its clients, and then keeps them.
+    pub(super) fn report_slow_requests(&self, is_given_up: bool) {
+        let Some((since, attached)) = self.operations.waiting_since().zip(self.link.attached()) else { return };
+        let now = self.worker.now();
+        let limit = if is_given_up { MIN_WAIT_OF_CLIENT } else { self.worker.with_settings(|it| it.request_timeout) };
+        if now.since(since) >= limit {
+            attached.target().observe(attached.address(), Observation::SearchFailed { now });
+        }
     }
 
     /// Returns true if a request has waited since `since` for a primary whose standby is due for a test. If all clients

@@ -28,6 +28,7 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep:
     let mut probes = FuturesUnordered::new();
     let mut last_probe: Option<ProcessTick> = None;
     let mut has_probe_failed = false;
+    let mut has_patient_probe = false;
     let mut is_requested = false;
     loop {
         let targets = current();
@@ -49,12 +50,18 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep:
             }
             is_requested = false;
             last_probe = Some(now);
-            probes.push(probe::reaches_any(&dialer, targets));
+            // One probe at a time waits as long as a client would, so that a slow server opens the port too.
+            let is_patient = !std::mem::replace(&mut has_patient_probe, true);
+            let limit =
+                if is_patient { targets.connection_wait() } else { targets.policy.connect_timeout_seconds.duration() };
+            let dialer = &dialer;
+            probes.push(async move { (probe::reaches_any(dialer, &targets, limit).await, is_patient) });
         }
         let pause = if until_probe.is_zero() { POLL_INTERVAL } else { until_probe.min(POLL_INTERVAL) };
         tokio::select! {
             biased;
-            Some(is_reached) = probes.next() => {
+            Some((is_reached, is_patient)) = probes.next() => {
+                has_patient_probe &= !is_patient;
                 has_probe_failed = !is_reached;
                 if is_reached {
                     reachability.note_success();

@@ -361,7 +361,8 @@ impl Targets {
         self.iter().flat_map(|target| target.state.addresses.complete(now)).collect()
     }
 
-    /// Returns a server that lacks only its `contextCSN`, if all complete servers have lost their database.
+    /// Returns a server that lacks only its `contextCSN`, if all complete servers have lost their database, and a
+    /// client has noticed.
     pub fn standby_for_searches(&self, now: ProcessTick) -> Option<&Arc<Target>> {
         let can_be_tested = |it: &Arc<Address>| it.health().can_be_tested_by_search();
         let standbys = self.iter().filter(|target| {
@@ -369,7 +370,8 @@ impl Targets {
         });
         let standby = standbys.min_by_key(|target| target.state.health().canary_logins.last_failed_test())?;
         let preferred = self.complete_addresses(now);
-        (!preferred.is_empty() && preferred.iter().all(|it| it.health().has_lost_database(now))).then_some(standby)
+        let has_failed = preferred.iter().any(|it| it.has_failed_bind() || it.health().has_failed_search());
+        (has_failed && preferred.iter().all(|it| it.health().has_lost_database(now))).then_some(standby)
     }
 
     /// Returns true if `address` lacks entries, while another one has them and is at worst slow.

@@ -326,7 +326,7 @@ impl Worker {
         let mut limits = self.with_settings(|settings| settings.time_limits(clients, self.is_draining()));
         limits.has_connections_to_move |= self.shared.dialer.routes.has_retired();
         limits.has_hopeless_waits =
-            self.with_settings(|it| it.targets.are_all_failing() || it.targets.standby_for_searches(now).is_some());
+            self.with_settings(|it| it.targets.are_all_failing() || !it.targets.has_healthy_server());
         self.sessions.sweep(now, &limits);
     }
 

@@ -454,4 +454,12 @@ pub(crate) mod tests {
         assert_eq!(error(b""), None);
         assert_eq!(verdict(49, b"").password_policy_error(), None);
     }
+
+    #[test]
+    fn the_mark_of_an_unconfirmed_rejection_reaches_other_members() {
+        let plain = Verdict::invalid_credentials();
+        let received = Verdict::from_octets(plain.unconfirmed().octets()).unwrap();
+        assert_eq!([plain.is_unconfirmed(), received.is_unconfirmed()], [false, true]);
+        assert_eq!((received.code(), received.diagnostic()), (plain.code(), plain.diagnostic()));
+    }
 }

@@ -345,6 +345,40 @@ fn the_port_stays_open_while_a_server_at_its_limit_serves_an_open_connection() {
 }
 
 #[test]
+fn a_standby_is_not_tested_while_no_request_has_failed_at_the_primary() {
+    simulate(Site::of(&[Own; 2]).after(LacksContextCsn(1)), async |run| {
+        pass(20).await;
+        run.apply(Becomes(0, Stalled));
+        pass(60).await;
+        let mut client = run.members[0].connect();
+        let slowness = async {
+            pass(4).await;
+            run.apply(Becomes(0, Up));
+        };
+        assert_eq!(tokio::join!(client.find_user(), slowness).0, Success(0));
+    });
+}
+
+#[test]
+fn the_port_reopens_for_a_server_that_is_too_slow_for_the_checks() {
+    for has_health_checks in [true, false] {
+        let site = Site { has_health_checks, latency_milliseconds: 4_000, ..Site::of(&[Own]) };
+        simulate(site.after(Becomes(0, Refusing)), async |run| {
+            if let Some(mut client) = run.members[0].try_connect() {
+                assert_eq!(client.find_user().await, Response::Disconnected);
+            }
+            pass(60).await;
+            assert!(!run.members[0].is_port_open());
+            run.apply(Becomes(0, Up));
+            for _ in 0..5 {
+                pass(6).await;
+                log_in(run, 0, 0).await;
+            }
+        });
+    }
+}
+
+#[test]
 fn a_search_waits_25_seconds_for_the_only_server_and_an_idle_client_stays() {
     for (pause_seconds, expected) in [(24, Success(0)), (28, Response::Disconnected)] {
         simulate(Site::of(&[Own]), async |run| {
@@ -370,7 +404,8 @@ fn an_empty_result_of_a_standby_is_withheld_until_a_search_finds_an_entry() {
         simulate(Site::of(&[Own; 2]).after(LacksContextCsn(1)).after(Holds(1, data)), async |run| {
             pass(20).await;
             run.apply(Becomes(0, Stalled));
-            pass(30).await;
+            assert!(timeout(Duration::from_secs(6), run.members[0].connect().find_user()).await.is_err());
+            pass(24).await;
             let mut first = run.members[0].connect();
             let mut empty = pin!(first.read("ou=sudoers"));
             assert!(timeout(Duration::from_secs(5), &mut empty).await.is_err());

@@ -76,7 +76,9 @@ impl CheckError {
             | Self::Exchange(ExchangeError::Timeout(_)) => Failure::Timeout,
             Self::Connect(ConnectError::Tls(TlsFault::Closed)) => Failure::Other,
             Self::Connect(ConnectError::Tls(_)) => Failure::Tls,
-            Self::Unavailable(code::BUSY) => Failure::Busy,
+            Self::Unavailable(code::BUSY) | Self::Connect(ConnectError::StartTlsRefused { code: code::BUSY, .. }) => {
+                Failure::Busy
+            }
             Self::Connect(_) | Self::Exchange(_) | Self::Unavailable(_) | Self::OwnIdentity(_) | Self::LeadsBack => {
                 Failure::Other
             }

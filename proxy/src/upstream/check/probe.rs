@@ -1,6 +1,7 @@
 //! The probe that decides whether the port is open: a read of the rootDSE at every address of every server.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -17,15 +18,14 @@ use crate::upstream::targets::Targets;
 
 /// Returns true as soon as one server answers.
 ///
-/// Timeouts do not count against a server. Probes are ten times as frequent as health checks, so a short pause would
-/// mark it down.
-pub async fn reaches_any(dialer: &Dialer, targets: Arc<Targets>) -> bool {
-    let probes: FuturesUnordered<_> = targets.iter().map(|target| reaches(dialer, target, &targets)).collect();
+/// Repeated timeouts do not count against a server. Probes are ten times as frequent as health checks, so a short pause
+/// would mark it down.
+pub async fn reaches_any(dialer: &Dialer, targets: &Targets, limit: Duration) -> bool {
+    let probes: FuturesUnordered<_> = targets.iter().map(|target| reaches(dialer, target, targets, limit)).collect();
     probes.any(std::future::ready).await
 }
 
-async fn reaches(dialer: &Dialer, target: &Arc<Target>, targets: &Targets) -> bool {
-    let limit = targets.policy.connect_timeout_seconds.duration();
+async fn reaches(dialer: &Dialer, target: &Arc<Target>, targets: &Targets, limit: Duration) -> bool {
     let policy = &targets.policy.health_check;
     let mut errors = Vec::new();
     let addresses = dialer.addresses(target, limit).await.unwrap_or_else(|error| {
@@ -41,11 +41,18 @@ async fn reaches(dialer: &Dialer, target: &Arc<Target>, targets: &Targets) -> bo
     while let Some((address, read)) = probes.next().await {
         match read {
             Ok((mut connection, _)) => {
+                address.note_received(dialer.clock.now());
                 target.observe(&address, Observation::Answered);
                 send_unbind(&mut connection).await;
                 return true;
             }
-            Err(error) if error.failure() == Some(Failure::Timeout) => is_silent = true,
+            Err(error) if error.failure() == Some(Failure::Timeout) => {
+                is_silent = true;
+                // A server that no longer refuses connections may be starting, and is worth waiting for.
+                if address.health().rejects_connections() {
+                    error.note(target, &address, policy, dialer.clock.now());
+                }
+            }
             Err(error) => {
                 error.note(target, &address, policy, dialer.clock.now());
                 errors.push(error);

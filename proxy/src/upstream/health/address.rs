@@ -51,8 +51,10 @@ pub enum Observation<'a> {
     RequestFailed,
     /// A logged-in client can read one of [`AddressHealth::entries_to_prove`], or a test search has found an entry.
     ShowedEntry,
-    /// Another search has found an entry, although the address is not healthy.
-    SearchFoundData { now: ProcessTick },
+    /// Another search has succeeded, although the address is not healthy.
+    SearchSucceeded { now: ProcessTick },
+    /// A request other than a bind has met a fault of the server, or has waited too long.
+    SearchFailed { now: ProcessTick },
 }
 
 #[derive(Debug, Default)]
@@ -62,8 +64,9 @@ pub struct AddressHealth {
     pub(super) last_checks: Option<LastChecks>,
     /// When the last check began that showed no symptom, or after which a client logged in.
     last_worked: ProcessTick,
-    /// The time of the last [`Observation::SearchFoundData`].
-    last_found_data: ProcessTick,
+    /// The time of the last [`Observation::SearchSucceeded`].
+    last_successful_search: ProcessTick,
+    last_failed_search: Option<ProcessTick>,
     /// The sickness that the health checks show, as opposed to one that clients' logins show.
     pub(super) check_diagnosis: Option<Diagnosis>,
     /// A fault that two checks have met when reading a base entry. It affects connected clients, even if the diagnosis
@@ -113,7 +116,8 @@ impl AddressHealth {
             Observation::ProvisionalFailure(failure) => self.withdrawal.add(failure),
             Observation::RequestFailed => self.has_failed_request = self.check_diagnosis.is_some(),
             Observation::ShowedEntry => self.showed_entry(),
-            Observation::SearchFoundData { now } => self.last_found_data = now,
+            Observation::SearchSucceeded { now } => self.last_successful_search = now,
+            Observation::SearchFailed { now } => self.last_failed_search = Some(now),
         }
     }
 
@@ -249,7 +253,12 @@ impl AddressHealth {
     pub fn has_lost_database(&self, now: ProcessTick) -> bool {
         self.check_diagnosis.as_ref().is_some_and(|it| it.base.is_some() && !it.sickness.lacks_entries())
             && self.is_long_degraded(now)
-            && now.since(self.last_found_data) >= MAX_SERVER_PAUSE
+            && now.since(self.last_successful_search) >= MAX_SERVER_PAUSE
+    }
+
+    /// Returns true if a client's request has failed since the server last worked.
+    pub fn has_failed_search(&self) -> bool {
+        self.last_failed_search.is_some_and(|at| at > self.last_worked.max(self.last_successful_search))
     }
 
     /// Returns true if it responds, and lacks only its `contextCSN`.

@@ -29,6 +29,8 @@ pub(super) const MAX_LEASE_WAIT: Duration = Duration::from_millis(250);
 const LEASE_BYPASS_WINDOW: Duration = Duration::from_secs(1);
 /// The time after which a server that may have been empty gets another attempt, see [`Attempts::may_lack_account`].
 const EMPTY_SERVER_RETRY_DELAY: Duration = Duration::from_secs(60);
+/// Limits the accepting addresses that are remembered, because pods change theirs.
+const MAX_ADDRESSES: usize = 4_096;
 
 /// The preferred server, and all others together. Each group gets one attempt. With a single one for all, a standby
 /// that is behind with a new password would end the reads at the primary too.
@@ -305,7 +307,9 @@ impl Attempts {
             return None;
         }
         self.is_known_good = true;
-        self.accepted_by.insert(Arc::clone(server));
+        if self.accepted_by.insert(Arc::clone(server)) && self.not_behind.len() < MAX_ADDRESSES {
+            self.not_behind.insert(address_of(server).to_owned());
+        }
         self.note(server, Answer::Accepted, now)
     }
 
@@ -323,9 +327,6 @@ impl Attempts {
             Some(_) | None => [false; 2],
         };
         groups[group as usize] = true;
-        if self.accepted_by.contains(server) {
-            self.not_behind.insert(address_of(server).to_owned());
-        }
         self.note(server, Answer::MayHaveCounted(refusal, groups), now)
     }
 

@@ -94,7 +94,12 @@ impl Target {
 
     /// Notes the result of a request other than a bind. An error at a sick server shows that the sickness affects
     /// clients that are already connected, so that they should leave too.
-    pub fn request_answered(&self, address: &Address, result: u32) {
+    pub fn request_answered(&self, address: &Address, result: u32, now: ProcessTick) {
+        if matches!(result, code::BUSY | code::UNAVAILABLE | code::OTHER)
+            || (result == code::REFERRAL && !address.is_healthy())
+        {
+            self.observe(address, Observation::SearchFailed { now });
+        }
         let has_failed =
             matches!(result, code::NO_SUCH_OBJECT | code::OPERATIONS_ERROR | code::UNWILLING_TO_PERFORM | code::OTHER);
         if (has_failed || is_server_fault(result)) && !address.is_healthy() {
