@@ -39,7 +39,6 @@ directory:
   passwordFile: directory.password
 cache:
   keyFile: hash.key
-  # With this file and hash.key, an attacker can test guesses against current passwords. Keep it out of backups.
   stateFile: /var/lib/bindproxy/failures
 audit:
   output: {file: /var/log/bindproxy/audit.json}

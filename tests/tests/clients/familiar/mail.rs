@@ -7,7 +7,7 @@ use bindproxy_tests::request;
 
 use super::mail_server::Answer::{Accepted, Rejected, Unavailable};
 use super::mail_server::{MailServer, smtp};
-use super::site::{HOTEL, LAPTOP, ODD_NAMES, PHONE, Site, USER, correct};
+use super::site::{HOTEL, LAPTOP, ODD_NAMES, PHONE, Site, USER, correct, example};
 use crate::attempt::Attempt;
 
 #[test]
@@ -59,6 +59,24 @@ fn a_familiar_address_still_needs_the_password_the_account_and_the_proxy() {
     assert_eq!(over_imap, Unavailable);
     // Postfix 3.7 does not pass on that a failure is temporary.
     assert_ne!(over_smtp, Accepted);
+}
+
+#[test]
+fn a_familiar_address_does_not_admit_a_user_whom_the_sites_filter_excludes() {
+    let site = Site::start();
+    let server = MailServer::start_restricted(&site, "", "(!(title=no mail))");
+    assert_eq!(server.imap(&correct(PHONE)), Accepted);
+    site.slapd().modify(&site.dn, &[(request::Change::Replace, "title", &[b"no mail"])]);
+    assert_eq!(server.send(&[correct(PHONE), correct(HOTEL)]), 0);
+}
+
+#[test]
+fn the_sql_of_the_file_for_dovecot_2_4_contains_only_a_hash_of_the_username() {
+    let file = example("dovecot-2.4/95-familiar.conf");
+    let (_, query) = file.split_once("sql_query = ").expect("a query");
+    let variables = query.lines().take(2).flat_map(|line| line.split("%{").skip(1));
+    let variables: Vec<_> = variables.filter_map(|rest| rest.split('}').next()).collect();
+    assert_eq!(variables, ["user | sha256 | hexlify", "remote_ip"]);
 }
 
 #[test]

@@ -33,12 +33,17 @@ pub struct MailServer {
 impl MailServer {
     /// `settings` are the site's own, which Dovecot reads before those of the example.
     pub fn start(site: &Site, settings: &str) -> Self {
+        Self::start_restricted(site, settings, "")
+    }
+
+    /// Adds `condition` to both filters.
+    pub fn start_restricted(site: &Site, settings: &str, condition: &str) -> Self {
         dovecot::require_packages();
         let scratch = Scratch::new("dovecot");
         let home = scratch.path().display().to_string();
         let localize = |text: &str| {
             let text = text.replace("/etc/dovecot", &home).replace("/var/lib", &home).replace("vmail", "nobody");
-            site.localize(&text, " ")
+            site.localize(&text.replace("(&(uid=%u)", &format!("(&(uid=%u){condition}")), " ")
         };
         for name in FILES {
             scratch.write(name, localize(&example(&format!("dovecot-2.3/{name}"))));

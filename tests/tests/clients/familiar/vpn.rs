@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use bindproxy_tests::guessing::RIGHT;
+use bindproxy_tests::request::Change;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::{packages, process, request};
 
@@ -21,6 +22,10 @@ struct Vpn(FreeRadius);
 impl Vpn {
     /// Follows the page of FreeRADIUS, and then that of familiar addresses.
     fn start(site: &Site, clock: Option<&Clock>) -> Self {
+        Self::start_with(site, clock, |_| ())
+    }
+
+    fn start_with(site: &Site, clock: Option<&Clock>, customize: impl FnOnce(&Scratch)) -> Self {
         packages::require(&PROGRAMS);
         let localize = |text: &str| site.localize(text, "'\nserver = '");
         let basics = Page::read("freeradius.md");
@@ -40,6 +45,7 @@ impl Vpn {
                 file.add_below("authorize", "pap", page.block("In `authorize`, below `pap`"));
                 file.add_below("post-auth", "post-auth", page.block("At the top of `post-auth`"));
             });
+            customize(copy);
             if let Some(Clock(folder)) = clock {
                 command.env("LD_PRELOAD", FAKE_TIME).env("FAKETIME_TIMESTAMP_FILE", folder.join("lead"));
                 command.env("FAKETIME_NO_CACHE", "1").env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
@@ -110,6 +116,21 @@ fn a_familiar_address_still_needs_the_password_the_account_and_the_proxy() {
     assert!(vpn.accepts(correct(PHONE)));
     site.stop_proxies();
     assert!(!vpn.accepts(correct(PHONE)));
+}
+
+#[test]
+fn a_familiar_address_does_not_admit_a_user_whom_the_sites_filter_excludes() {
+    let site = Site::start();
+    let vpn = Vpn::start_with(&site, None, |copy| {
+        let filter = "ldap {\nuser {\nfilter = \"(&(uid=%{User-Name})(!(title=no VPN)))\"\n}\n}";
+        ConfigFile::edit(&copy.join("mods-available/ldap"), |file| file.set(filter));
+        ConfigFile::edit(&copy.join("sites-available/default"), |file| {
+            file.add_below("authorize", "-ldap", "update control {\n&Auth-Type := ldap\n}");
+        });
+    });
+    assert_eq!(vpn.send(&[correct(PHONE), correct(PHONE)]), 2);
+    site.slapd().modify(&site.dn, &[(Change::Replace, "title", &[b"no VPN"])]);
+    assert_eq!(vpn.send(&[correct(PHONE), correct(HOTEL)]), 0);
 }
 
 #[test]
