@@ -95,6 +95,30 @@ fn every_person_is_asked_for_the_second_factor_as_without_the_proxy() {
     }
 }
 
+/// A client's later bind on a connection that has carried none would be exempt.
+#[test]
+fn with_reused_connections_no_later_bind_is_the_first_of_its_connection() {
+    let slapd = Slapd::shared();
+    let gateway = Gateway::before(slapd);
+    let service = slapd.add_user("reusing-service", "service");
+    let people: Vec<_> = (0..12).map(|number| slapd.add_user(&format!("reusing-{number}"), "right")).collect();
+    let plain = Configuration::in_front_of(&gateway.endpoint);
+    for configuration in [plain.clone(), plain.section("directory", "")] {
+        let proxy = configuration.start();
+        assert_eq!(proxy.endpoint().connect().bind(&service, "old"), 49);
+        let mut admitted = Vec::new();
+        let mut connections = Vec::new();
+        for (person, first) in people.iter().zip(["service", "old"].into_iter().cycle()) {
+            let connection = connections.push_mut(proxy.endpoint().connect());
+            connection.try_bind(&service, first);
+            admitted.extend((connection.try_bind(person, "right") == Some(0)).then_some(person));
+        }
+        let asked = gateway.take_asked();
+        assert!(admitted.iter().all(|person| asked.contains(person)), "{admitted:?} logged in, {asked:?} were asked");
+        assert!(!asked.is_empty());
+    }
+}
+
 #[test]
 fn a_refusal_from_the_cache_makes_no_later_bind_the_first_and_ends_the_login() {
     let slapd = Slapd::shared();

@@ -30,8 +30,10 @@ impl BindExchange<'_> {
             self.session.link.drop_and_forget_server();
             return Err(Unanswered::ConnectionLost);
         }
-        self.session.link.note_sent_bind();
         self.session.record_upstream();
+        if self.session.link.would_pass_for_first_bind() {
+            Box::pin(self.send_first_bind()).await?;
+        }
         let addressed = self.session.bind_with_client_address(bind);
         let Some(mut attached) = self.session.link.own() else {
             return Err(CheckoutError::Unavailable.into());
@@ -75,17 +77,37 @@ impl BindExchange<'_> {
                 Ok(answer)
             }
             Err(error) => {
-                let (result, cause) = match error {
-                    ExchangeError::Timeout(_) => (UpstreamResult::Timeout, Unanswered::TimedOut),
-                    ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_) => {
-                        (UpstreamResult::ConnectionLost, Unanswered::ConnectionLost)
-                    }
-                };
+                let (result, cause) = failure_of(&error);
                 metrics.request(Operation::Bind, result);
                 tracing::debug!(upstream = %attached.target().name, %error, "bind got no answer; it is not retried");
                 self.session.link.drop_and_forget_server();
                 Err(cause)
             }
+        }
+    }
+
+    async fn send_first_bind(&mut self) -> Result<(), Unanswered> {
+        let worker = self.session.worker.clone();
+        let timeout = worker.with_settings(|settings| settings.request_timeout);
+        let answers_before = self.session.link.attached().map_or(0, |it| it.target().state.answer_count());
+        let Err(error) = self.session.link.send_first_bind(timeout).await else { return Ok(()) };
+        // Without the report, a server that stalls every bind would keep its clients.
+        if let Some(attached) = self.session.link.own() {
+            let outcome =
+                ForwardedBind { bind: self.request, result: Err(&error), answers_before, adds_password_policy: false };
+            worker.pool.routing.report_bind(&attached, &outcome, |_| false);
+            attached.target().metrics.request(Operation::Bind, failure_of(&error).0);
+        }
+        self.session.link.drop_and_forget_server();
+        Err(failure_of(&error).1)
+    }
+}
+
+fn failure_of(error: &ExchangeError) -> (UpstreamResult, Unanswered) {
+    match error {
+        ExchangeError::Timeout(_) => (UpstreamResult::Timeout, Unanswered::TimedOut),
+        ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_) => {
+            (UpstreamResult::ConnectionLost, Unanswered::ConnectionLost)
         }
     }
 }

@@ -4,6 +4,7 @@
 //! bind, and a bind that gets no answer ends in [`UpstreamLink::become_anonymous`].
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bindproxy_core::store::Verdict;
 
@@ -13,6 +14,7 @@ use crate::codec::bind::Bind;
 use crate::metrics::OwnReason;
 use crate::session::state::Operations;
 use crate::upstream::attachment::Attachment;
+use crate::upstream::connection::ExchangeError;
 use crate::upstream::pool::{Canary, CheckoutError, Need, Pool};
 use crate::upstream::server::addresses::Address;
 use crate::upstream::server::session_slots::HeldByClients;
@@ -68,6 +70,32 @@ impl UpstreamLink {
     /// A client with one connection for its whole life cannot change servers at a bind.
     pub fn may_be_canary(&self) -> bool {
         self.dedicated.is_none()
+    }
+
+    #[inline]
+    pub fn note_answered_bind(&self) {
+        self.client_has_bound.set(true);
+    }
+
+    /// Returns true if the client's bind would be the first on the attached connection, but is not the client's first.
+    ///
+    /// An MFA gateway takes the first bind of a connection for the application's service account, and exempts it from
+    /// the second factor. A user who denies the prompt would then log in.
+    #[inline]
+    pub fn would_pass_for_first_bind(&self) -> bool {
+        self.client_has_bound.get()
+            && matches!(&self.attached, Some(Attachment::Own(own, _)) if !own.has_carried_bind())
+    }
+
+    /// Sends an anonymous bind in place of the client's first. It serves its purpose even if the directory rejects it.
+    ///
+    /// # Errors
+    /// The connection cannot be used any more.
+    pub async fn send_first_bind(&mut self, limit: Duration) -> Result<(), ExchangeError> {
+        if let Some(own) = self.attached.as_mut().and_then(Attachment::own) {
+            own.bind_anonymously(limit).await?;
+        }
+        Ok(())
     }
 
     /// Takes the directory's answer to a simple bind. `verdict` is `None` if it is unreadable.

@@ -14,6 +14,7 @@ mod release;
 mod requests;
 mod standby;
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 pub use self::attach::AttachError;
@@ -44,6 +45,8 @@ pub struct UpstreamLink {
     /// True once the client has sent a write. An anonymous session then stays off shared connections: they may lead to
     /// a replica that does not have the write yet.
     has_written: bool,
+    /// True once the client has had the answer to a bind, from the directory or from the proxy.
+    client_has_bound: Cell<bool>,
 }
 
 impl UpstreamLink {
@@ -60,6 +63,7 @@ impl UpstreamLink {
             is_testing_standby: false,
             shares_last: false,
             has_written: false,
+            client_has_bound: Cell::new(false),
         }
     }
 

@@ -83,6 +83,10 @@ impl ExclusiveConnection {
         self.connection.bind_with(bind, policy, limit).await
     }
 
+    pub fn has_carried_bind(&self) -> bool {
+        self.connection.has_carried_bind
+    }
+
     pub fn is_anonymous(&self) -> bool {
         self.connection.is_anonymous()
     }

@@ -89,6 +89,7 @@ pub struct UpstreamConnection {
     /// The right to keep the connection for longer than a bind takes.
     pub(super) slot: Option<SessionSlot>,
     bound_as: BoundAs,
+    has_carried_bind: bool,
     pub(super) message_ids: MessageIds,
     /// The value of [`super::server::loop_guard::LoopGuard::loops_found`] when the connection was opened.
     loops_found: u64,
@@ -125,6 +126,7 @@ impl UpstreamConnection {
             probe_with_next_search: None,
             slot: None,
             bound_as,
+            has_carried_bind: false,
             message_ids: MessageIds::default(),
             server_state: ServerState::None,
             clock,
@@ -374,6 +376,7 @@ impl UpstreamConnection {
         policy: PolicyControl,
         limit: Duration,
     ) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        self.has_carried_bind = true;
         let before = std::mem::replace(&mut self.bound_as, BoundAs::Unknown);
         let message_id = self.message_ids.for_bind(bind.message_id());
         // A client may reuse the ID of an abandoned search, and late results of that search do not answer the bind.
