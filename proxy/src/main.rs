@@ -21,6 +21,7 @@ use zeroizing_alloc::ZeroAlloc;
 static ALLOCATOR: ZeroAlloc<System> = ZeroAlloc(System);
 
 fn main() -> ExitCode {
+    bindproxy_process::core_dumps::disable();
     let cli = match bindproxy_process::environment::parse::<Cli>() {
         Ok(cli) => cli,
         Err(error) => {
