@@ -1,5 +1,6 @@
 //! The scheme of a domain controller's referrals is that of the proxy's connection, and not that of the client's.
 
+use bindproxy_tests::init::Init;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::reading::check;
 use bindproxy_tests::request::{self, Scope};
@@ -30,6 +31,15 @@ fn the_check_warns_exactly_when_clients_of_ldaps_are_referred_to_clear_text() {
         let (status, output) = check(&proxy);
         assert!(status == Some(0) && !output.contains(WARNING), "without an LDAPS listener: {output}");
     }
+}
+
+#[test]
+fn init_with_a_certificate_chooses_ldaps_for_a_domain_controller() {
+    let (samba, init) = (Samba::shared(), Init::default());
+    let url = samba.endpoint().url();
+    init.succeed(&[url.clone(), init.pin(&url), "--self-signed=localhost".to_owned()]);
+    let written = init.read("bindproxy.yaml");
+    assert!(written.contains("port: 636") && written.contains("tls: {mode: LDAPS"), "{written}");
 }
 
 #[test]

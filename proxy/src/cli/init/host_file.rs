@@ -80,7 +80,6 @@ fn configuration(setup: &Setup, listening: &Listening, layout: Layout) -> Vec<St
     lines.push("cache:".to_owned());
     lines.extend(setup.cache_lines().iter().map(|line| format!("  {line}")));
     lines.push(format!("  keyFile: {HASH_KEY_FILE}"));
-    lines.push("  # The state file contains hashes of current passwords. Exclude it from backups.".to_owned());
     lines.push(match layout {
         Layout::Private => format!("  stateFile: {STATE_FILE}"),
         Layout::Service { group: _ } => format!("  stateFile: {SERVICE_STATE_FILE}"),

@@ -57,6 +57,18 @@ pub(super) struct ServerUrl {
 }
 
 impl ServerUrl {
+    /// Returns the same domain controller or global catalog with LDAPS, or `None` if its port is not a standard one.
+    pub(super) fn with_ldaps(&self) -> Option<Self> {
+        let Place::Network(place) = &self.place else { return None };
+        let port = match place.port {
+            389 => 636,
+            3268 => 3269,
+            _ => return None,
+        };
+        let place = Place::Network(HostPort { host: place.host.clone(), port });
+        Some(Self { name: self.name.clone(), place, mode: UpstreamTlsMode::LDAPS })
+    }
+
     pub(super) fn is_loopback(&self) -> bool {
         self.place.host().eq_ignore_ascii_case("localhost")
             || self.place.host().parse::<IpAddr>().is_ok_and(|address| address.is_loopback())

@@ -16,11 +16,13 @@ use crate::cli::standalone;
 use crate::codec::search::Entry;
 use crate::config::{KeyExchange, TlsVersion, UpstreamTlsMode, server_name_of};
 use crate::tls::{self, Presented, Sha256Fingerprint, TlsFault, Trust};
-use crate::upstream::check::CheckError;
+use crate::upstream::check::{self, CheckError};
 use crate::upstream::connection::connect::{ConnectError, Dialer};
 use crate::upstream::server::{TargetAddress, TargetTls};
 
 const TIME_LIMIT: Duration = Duration::from_secs(10);
+const REFERS_TO_CLEARTEXT: &str = "is a domain controller, so the proxy must connect with LDAPS. Otherwise, it refers \
+    the proxy's LDAPS clients to ldap://, where they send their passwords in cleartext.";
 
 /// A server that has answered over a connection that is verified as the user has asked.
 pub(super) struct Server {
@@ -50,21 +52,16 @@ pub(super) async fn verify(dialer: &Dialer, inputs: &Inputs) -> Result<Vec<Serve
     let mut servers = Vec::new();
     let mut unused_pins = inputs.pins.clone();
     for url in &inputs.servers {
-        if url.mode == UpstreamTlsMode::Disabled {
-            let root = read_root(dialer, url, url.place.endpoint(), None).await?;
-            let hides_root = is_hidden(root.map_err(|error| unreachable_server(url, &error))?.as_ref());
-            servers.push(Server {
-                url: url.clone(),
-                verification: Verification::Cleartext,
-                hides_root,
-                unreached: Vec::new(),
-            });
-            continue;
+        let (mut server, root) = verify_server(dialer, url, inputs, &mut unused_pins).await?;
+        if root.is_domain_controller && inputs.server_tls.is_some() && url.mode != UpstreamTlsMode::LDAPS {
+            let failed = |cause: &dyn std::fmt::Display| {
+                InitError::Failed(format!("{} {REFERS_TO_CLEARTEXT}\n{cause}", url.place))
+            };
+            let url = url.with_ldaps().ok_or_else(|| failed(&"Use its ldaps:// URL."))?;
+            (server, _) =
+                verify_server(dialer, &url, inputs, &mut unused_pins).await.map_err(|error| failed(&error))?;
         }
-        let (machines, unreached) = machines(dialer, url).await?;
-        unused_pins.retain(|pin| machines.iter().all(|it| Sha256Fingerprint::of(&it.certificate) != *pin));
-        let (verification, hides_root) = verify_machines(dialer, url, &machines, inputs).await?;
-        servers.push(Server { url: url.clone(), verification, hides_root, unreached });
+        servers.push(server);
     }
     match unused_pins.first() {
         Some(pin) => Err(InitError::Input(format!(
@@ -74,8 +71,39 @@ pub(super) async fn verify(dialer: &Dialer, inputs: &Inputs) -> Result<Vec<Serve
     }
 }
 
-fn is_hidden(root: Option<&Entry>) -> bool {
-    root.is_none_or(|root| root.attributes.is_empty())
+async fn verify_server(
+    dialer: &Dialer,
+    url: &ServerUrl,
+    inputs: &Inputs,
+    unused_pins: &mut Vec<Sha256Fingerprint>,
+) -> Result<(Server, Root), InitError> {
+    let (verification, root, unreached) = if url.mode == UpstreamTlsMode::Disabled {
+        let entry = read_root(dialer, url, url.place.endpoint(), None).await?;
+        let entry = entry.map_err(|error| unreachable_server(url, &error))?;
+        (Verification::Cleartext, Root::default().and(entry.as_ref()), Vec::new())
+    } else {
+        let (machines, unreached) = machines(dialer, url).await?;
+        unused_pins.retain(|pin| machines.iter().all(|it| Sha256Fingerprint::of(&it.certificate) != *pin));
+        let (verification, root) = verify_machines(dialer, url, &machines, inputs).await?;
+        (verification, root, unreached)
+    };
+    Ok((Server { url: url.clone(), verification, hides_root: root.is_hidden, unreached }, root))
+}
+
+/// What the rootDSE of any of a server's machines has shown.
+#[derive(Clone, Copy, Default)]
+struct Root {
+    is_hidden: bool,
+    is_domain_controller: bool,
+}
+
+impl Root {
+    fn and(self, entry: Option<&Entry>) -> Self {
+        Self {
+            is_hidden: self.is_hidden || entry.is_none_or(|entry| entry.attributes.is_empty()),
+            is_domain_controller: self.is_domain_controller || entry.is_some_and(check::is_domain_controller),
+        }
+    }
 }
 
 /// Returns the certificate at each address of the server, and the addresses that show none. Each handshake fails, so
@@ -110,14 +138,13 @@ async fn machines(dialer: &Dialer, url: &ServerUrl) -> Result<(Vec<Machine>, Vec
     }
 }
 
-/// An upstream has either pins or CAs, so one pinned machine makes all others need a pin too. Also returns true if the
-/// rootDSE is hidden.
+/// An upstream has either pins or CAs, so one pinned machine makes all others need a pin too.
 async fn verify_machines(
     dialer: &Dialer,
     url: &ServerUrl,
     machines: &[Machine],
     inputs: &Inputs,
-) -> Result<(Verification, bool), InitError> {
+) -> Result<(Verification, Root), InitError> {
     let mut pinned: Vec<CertificateDer<'static>> = Vec::new();
     for Machine { endpoint: _, certificate } in machines {
         if inputs.pins.contains(&Sha256Fingerprint::of(certificate)) && !pinned.contains(certificate) {
@@ -132,13 +159,13 @@ async fn verify_machines(
         None => (Verification::SystemStore, tls::system_roots().map(Trust::Authorities)),
     };
     let mut rejections = Vec::new();
-    let mut hides_root = false;
+    let mut root = Root::default();
     for machine in machines {
         let (cause, fix) = match &trust {
             Err(error) => (error.to_string(), Fix::Advice(ADD_CA)),
             Ok(trust) => match read_root(dialer, url, machine.endpoint.clone(), Some(trust.clone())).await? {
-                Ok(root) => {
-                    hides_root |= is_hidden(root.as_ref());
+                Ok(entry) => {
+                    root = root.and(entry.as_ref());
                     continue;
                 }
                 Err(CheckError::Connect(ConnectError::Tls(fault))) => (fault.to_string(), Fix::of(&fault)),
@@ -148,7 +175,7 @@ async fn verify_machines(
         rejections.push((machine, cause, fix));
     }
     if rejections.is_empty() {
-        return Ok((verification, hides_root));
+        return Ok((verification, root));
     }
     let now = dialer.clock.unix_seconds();
     let needs_pins = rejections.iter().any(|(it, _, fix)| fix.allows_pin() || tls::needs_pin(&it.certificate, now));
