@@ -29,7 +29,6 @@ cache:
   # Set this longer than passwordResetFailureCount (600 by default).
   ttlSeconds: 900
   keyFile: hash.key
-  # With this file and hash.key, an attacker can test guesses against current passwords. Keep it out of backups.
   stateFile: /var/lib/bindproxy/failures
   verdicts: {preset: 389ds}
 # The service account that the proxy uses to read lockouts and password changes. `bindproxy check --connect`
@@ -39,7 +38,8 @@ directory:
   passwordFile: directory.password
 # Throttles guesses before they lock an account. A reserve of 1 suits the default passwordMaxFailure of 3.
 # If yours is 4 or more, set the reserve to 2 to leave room for failed logins that bypass the proxy.
-softLockout: {reserve: 1}
+# It allows more guesses than the directory alone. Read docs/soft-lockout.md before you enable it.
+# softLockout: {reserve: 1}
 # Help desk staff log in at https://THIS-HOST:8443 with their own accounts. Adding or moving the page needs a restart.
 statusPage:
   address: "[::]:8443"

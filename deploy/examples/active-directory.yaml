@@ -39,7 +39,6 @@ cache:
   # Set this longer than the domain's "Reset account lockout counter after" (30 minutes in many domains).
   ttlSeconds: 2100
   keyFile: hash.key
-  # With this file and hash.key, an attacker can test guesses against current passwords. Keep it out of backups.
   stateFile: /var/lib/bindproxy/failures
   # Reads the sub-code in the diagnostic message: 52e means an incorrect password; 532 (expired) and
   # 773 (must change) mean that the password was correct.
@@ -50,7 +49,8 @@ directory:
   bindDN: 'bindproxy@corp.example'
   passwordFile: directory.password
 # Throttles guesses before they lock an account, and reserves two failures for logins that bypass the proxy.
-softLockout: {reserve: 2}
+# It allows more guesses than the directory alone. Read docs/soft-lockout.md before you enable it.
+# softLockout: {reserve: 2}
 # Help desk staff log in at https://THIS-HOST:8443 with their own accounts. Adding or moving the page needs a restart.
 statusPage:
   address: "[::]:8443"

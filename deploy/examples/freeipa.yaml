@@ -28,7 +28,6 @@ cache:
   # Set this longer than the password policy's failure interval (`ipa pwpolicy-show`, 60 seconds by default).
   ttlSeconds: 900
   keyFile: hash.key
-  # With this file and hash.key, an attacker can test guesses against current passwords. Keep it out of backups.
   stateFile: /var/lib/bindproxy/failures
   verdicts: {preset: freeipa}
 # The service account that the proxy uses to read lockouts and password changes. `bindproxy check --connect`
@@ -38,7 +37,8 @@ directory:
   passwordFile: directory.password
 # Throttles guesses before they lock an account, and reserves 2 of FreeIPA's 6 failures for logins that bypass the
 # proxy. Omit this if users append a one-time code to their password: a few typos would prevent them from logging in.
-softLockout: {reserve: 2}
+# It allows more guesses than the directory alone. Read docs/soft-lockout.md before you enable it.
+# softLockout: {reserve: 2}
 # Help desk staff log in at https://THIS-HOST:8443 with their own accounts. Adding or moving the page needs a restart.
 statusPage:
   address: "[::]:8443"

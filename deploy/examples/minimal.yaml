@@ -6,3 +6,6 @@ listeners:
 upstreams:
 - name: directory
   host: localhost
+# Account state tracking. If anonymous clients cannot read the state of accounts, add a service account with bindDN and
+# passwordFile. `bindproxy check --connect` prints the access rule that it needs.
+directory: {}

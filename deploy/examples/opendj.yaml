@@ -25,7 +25,6 @@ upstreams:
   tls: {mode: LDAPS, caFile: ldap-ca.crt}
 cache:
   keyFile: hash.key
-  # With this file and hash.key, an attacker can test guesses against current passwords. Keep it out of backups.
   stateFile: /var/lib/bindproxy/failures
 # The service account that the proxy uses to read lockouts and password changes. To let it read the password policies,
 # grant it `ds-privilege-name: config-read`. `bindproxy check --connect` prints the ACI that it needs on the suffix.
@@ -38,7 +37,8 @@ directory:
 # lockout-failure-count, lockout-failure-expiration-interval, and lockout-duration. As in OpenDJ, 0 seconds is forever.
 # lockoutPolicy: {maxFailures: 5, windowSeconds: 0, lockoutSeconds: 0}
 # Throttles guesses before they lock an account, and reserves two failures for logins that bypass the proxy.
-softLockout: {reserve: 2}
+# It allows more guesses than the directory alone. Read docs/soft-lockout.md before you enable it.
+# softLockout: {reserve: 2}
 # Help desk staff log in at https://THIS-HOST:8443 with their own accounts. Adding or moving the page needs a restart.
 statusPage:
   address: "[::]:8443"

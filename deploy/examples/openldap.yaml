@@ -31,7 +31,6 @@ cache:
   # Set this longer than pwdFailureCountInterval, so that a failure expires in the directory before the next attempt.
   ttlSeconds: 900
   keyFile: hash.key
-  # With this file and hash.key, an attacker can test guesses against current passwords. Keep it out of backups.
   stateFile: /var/lib/bindproxy/failures
   verdicts: {preset: openldap}
   # Requests the password policy control, which ppolicy uses to report expired passwords.
@@ -42,7 +41,8 @@ directory:
   bindDN: 'cn=bindproxy,ou=services,dc=example,dc=org'
   passwordFile: directory.password
 # Throttles guesses before they lock an account, and reserves two failures for logins that bypass the proxy.
-softLockout: {reserve: 2}
+# It allows more guesses than the directory alone. Read docs/soft-lockout.md before you enable it.
+# softLockout: {reserve: 2}
 # Help desk staff log in at https://THIS-HOST:8443 with their own accounts. Adding or moving the page needs a restart.
 statusPage:
   address: "[::]:8443"

@@ -14,6 +14,9 @@ upstreams:
 upstreamPolicy:
   # The maximum number of connections from each pod to the directory server.
   maxConnections: 16
+# Account state tracking. If anonymous clients cannot read the state of accounts, add a service account with bindDN and
+# passwordFile. `bindproxy check --connect` prints the access rule that it needs.
+directory: {}
 cache:
   maxEntries: 10000
 limits:

@@ -26,7 +26,8 @@ log_in() {
 # slapd's log is the judge: it has seen the old password once, however often this runs.
 expect_one_failure() {
   local status=0
-  log_in stale || status=$?
+  # A rollback keeps only the failures that a device has repeated.
+  for _ in 1 2 3; do log_in stale || status=$?; done
   [ "$status" -eq "$INVALID_CREDENTIALS" ]
   log_in right
   [ "$(grep -c "tag=97 err=$INVALID_CREDENTIALS" /tmp/slapd.log)" -eq 1 ]
@@ -83,6 +84,31 @@ the_update_and_the_way_back_keep_the_state() {
     install_package "$package"
     expect_one_failure
   done
+}
+
+an_update_does_not_restart_the_proxy_into_a_file_that_it_rejects() {
+  install_package previous.deb
+  local running
+  running=$(systemctl show --property MainPID --value bindproxy)
+  configure 's/127.0.0.1:389/0.0.0.0:389/; s,host: 127.0.0.1.*10389,socket: /run/slapd/ldapi,'
+  if dpkg --install present.deb >/tmp/update.txt 2>&1; then return 1; fi
+  grep -qF 'tls: Disabled' /tmp/update.txt
+  [ "$(systemctl show --property MainPID --value bindproxy)" = "$running" ]
+  log_in right
+  configure
+  dpkg --configure bindproxy >/dev/null
+  wait_until_ready
+  cmp /usr/bin/bindproxy "/proc/$(systemctl show --property MainPID --value bindproxy)/exe"
+}
+
+a_restart_keeps_what_is_not_on_the_disk() {
+  log_in typo || true
+  local failures
+  failures=$(grep -c "tag=97 err=$INVALID_CREDENTIALS" /tmp/slapd.log)
+  systemctl restart bindproxy
+  log_in typo || true
+  [ "$(grep -c "tag=97 err=$INVALID_CREDENTIALS" /tmp/slapd.log)" -eq "$failures" ]
+  [ "$(stat -c %a /run/bindproxy/bindproxy-*)" = 700 ]
 }
 
 a_login_works_right_after_a_restart() {
@@ -256,11 +282,14 @@ a_purge_deletes_the_state_file_and_leaves_the_key() {
   [ -s /var/lib/bindproxy/failures ]
   dpkg --purge bindproxy >/dev/null
   [ ! -e /var/lib/bindproxy ]
+  [ ! -e /run/bindproxy ]
   [ -s /etc/bindproxy/hash.key ]
 }
 
 tests=(
   the_update_and_the_way_back_keep_the_state
+  an_update_does_not_restart_the_proxy_into_a_file_that_it_rejects
+  a_restart_keeps_what_is_not_on_the_disk
   a_login_works_right_after_a_restart
   a_bad_restart_fails_with_its_cause
   a_refused_reload_fails_with_its_cause_and_logins_go_on

@@ -164,8 +164,8 @@ spec:
                           tls:
                             default:
                               minVersion: TLSv1.2
-                              mode: Disabled
-                            description: "The TLS settings for connections to the syslog server. Default: no encryption."
+                              mode: TLS
+                            description: "The TLS settings for connections to the syslog server. Default: TLS."
                             properties:
                               ca:
                                 description: "The certificate authorities (CAs) to trust for this server. Default: public CAs."
@@ -225,10 +225,10 @@ spec:
                                 - TLSv1.3
                                 type: string
                               mode:
-                                default: Disabled
+                                default: TLS
                                 description: >-
-                                  Whether the connection uses TLS from the start (`TLS`) or the proxy adds no
-                                  encryption (`Disabled`).
+                                  Whether the connection to the syslog server uses TLS (`TLS`) or cleartext
+                                  (`Disabled`).
                                 enum:
                                 - Disabled
                                 - TLS
@@ -2931,9 +2931,9 @@ spec:
                         rule: isIP(self) || self.matches('^[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_])?[.]?$')
                     insecureAllowAnonymous:
                       description: |-
-                        Allows anonymous clients to search and write even though the proxy cannot determine whether the server gives
-                        them the privileges of the certificate in `tls.clientCertificateSecretRef`. Not required if the server supports
-                        the "Who am I?" operation.
+                        Allows anonymous clients to search and write even though they may get the proxy's own privileges. Required for
+                        clients outside the pod if the server is on a loopback address. Also required if the proxy has its own identity
+                        from `tls.clientCertificateSecretRef`, and the server does not support the "Who am I?" operation.
                       type: boolean
                     insecureAllowCleartext:
                       description: >-

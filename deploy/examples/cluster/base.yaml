@@ -3,6 +3,9 @@ upstreams:
 - name: directory
   host: localhost
   port: 389
+# Account state tracking. If anonymous clients cannot read the state of accounts, add a service account with bindDN and
+# passwordFile. `bindproxy check --connect` prints the access rule that it needs.
+directory: {}
 cache:
   # Must be the same file on all members.
   keyFile: hash.key

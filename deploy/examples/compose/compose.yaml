@@ -13,6 +13,8 @@ services:
     - ./config:/etc/bindproxy:ro
     - state:/var/lib/bindproxy
     - logs:/var/log/bindproxy
+    # Keeps the known-good passwords across restarts. The proxy creates a private folder in it.
+    - /dev/shm:/dev/shm
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
@@ -22,6 +24,5 @@ services:
     # Must be more than twice limits.maxConnections.
     ulimits: {nofile: 65536}
 volumes:
-  # This volume contains hashes of current passwords. Keep it out of backups.
   state:
   logs:

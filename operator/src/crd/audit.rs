@@ -5,7 +5,7 @@ use bindproxy_config::{AuditFormat, AuditOperation};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
-use super::RelayTls;
+use super::ClientTls;
 
 /// Audit events, which show who sends incorrect passwords, who is locked out, and who cleared cached failures.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,9 +54,9 @@ pub struct SyslogServer {
     #[serde(default = "port")]
     #[schemars(range(min = 1, max = 65535))]
     pub port: i32,
-    /// The TLS settings for connections to the syslog server. Default: no encryption.
+    /// The TLS settings for connections to the syslog server. Default: TLS.
     #[serde(default)]
-    pub tls: RelayTls,
+    pub tls: ClientTls<config::SyslogTlsMode>,
 }
 
 fn interval_seconds() -> i32 {

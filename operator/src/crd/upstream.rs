@@ -54,9 +54,9 @@ pub struct Upstream {
     /// Allows the proxy to send passwords to this server in cleartext. Required if `tls.mode` is `Disabled`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub insecure_allow_cleartext: Option<bool>,
-    /// Allows anonymous clients to search and write even though the proxy cannot determine whether the server gives
-    /// them the privileges of the certificate in `tls.clientCertificateSecretRef`. Not required if the server supports
-    /// the "Who am I?" operation.
+    /// Allows anonymous clients to search and write even though they may get the proxy's own privileges. Required for
+    /// clients outside the pod if the server is on a loopback address. Also required if the proxy has its own identity
+    /// from `tls.clientCertificateSecretRef`, and the server does not support the "Who am I?" operation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub insecure_allow_anonymous: Option<bool>,
     /// The TLS settings for connections to this server. Default: LDAPS, verified against public certificate authorities

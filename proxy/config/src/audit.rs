@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{RelayTls, Seconds};
+use super::{ClientTls, Seconds};
 
 /// Audit events for failed binds, locked accounts, and flushes, as well as the access log. Each event is one line of
 /// JSON.
@@ -84,7 +84,17 @@ pub struct SyslogServer {
     pub port: u16,
     /// The TLS settings for connections to the syslog server.
     #[serde(default)]
-    pub tls: RelayTls,
+    pub tls: ClientTls<SyslogTlsMode>,
+}
+
+/// Whether the connection to the syslog server uses TLS (`TLS`) or cleartext (`Disabled`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum SyslogTlsMode {
+    /// Send the events, which contain user names, in cleartext.
+    Disabled,
+    /// TLS from the start of the connection (RFC 5425).
+    #[default]
+    TLS,
 }
 
 impl SyslogServer {

@@ -3,20 +3,28 @@
 //! A proxy rejects fields that it does not know. Without the fields that have their default, a file names only the
 //! features that it uses.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::Config;
+use super::rules::stated_cleartext::cleartext_option;
 use super::shape::{resolve, schema};
 use super::tree::field;
+use super::{Config, ListenerTls};
 
 /// Fields whose default differs between releases. If the operator left one out, a pod that is pinned to an earlier
 /// image would use its own default instead.
-const ALWAYS_WRITTEN: [&str; 1] = ["upstreamPolicy.maxConnections"];
+const ALWAYS_WRITTEN: [&str; 2] = ["upstreamPolicy.maxConnections", "audit.output.syslog.tls.mode"];
 
 /// Returns the fields of `config` without those that have their default.
 pub fn brief(config: &Config) -> Result<Value, serde_json::Error> {
     let mut value = serde_json::to_value(config)?;
     remove_defaults("", &mut value, schema());
+    for (index, listener) in config.listeners.iter().enumerate() {
+        // The proxy rejects a file that accepts cleartext by omission.
+        if let Some(option) = cleartext_option(listener) {
+            let stated = if listener.tls == ListenerTls::Disabled { json!(listener.tls) } else { json!(false) };
+            value["listeners"][index][option] = stated;
+        }
+    }
     Ok(value)
 }
 
@@ -40,8 +48,6 @@ fn remove_defaults(path: &str, value: &mut Value, schema: &Value) {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

@@ -51,7 +51,7 @@ mod upstream;
 mod watch;
 
 pub use application::Application;
-pub use audit::{Audit, AuditFormat, AuditOperation, AuditOutput, SyslogServer};
+pub use audit::{Audit, AuditFormat, AuditOperation, AuditOutput, SyslogServer, SyslogTlsMode};
 pub use brief::brief;
 pub use cache::{Cache, CacheMode, RequestPasswordPolicy, VerdictAction, VerdictPreset, VerdictRule, Verdicts};
 pub use cidr::Cidr;
@@ -273,8 +273,8 @@ pub struct Admin {
     /// The IP address and port to listen on.
     #[schemars(extend("format" = "socket-address"))]
     pub address: SocketAddr,
-    /// The file that contains the bearer token for the API. Without a token, the API accepts only requests from the
-    /// local host.
+    /// The file that contains the bearer token for the API. Without a token, the API accepts only root and the
+    /// proxy's own user on the local host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token_file: Option<PathBuf>,
 }

@@ -25,10 +25,12 @@ pub struct Listener {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<String>,
     /// How clients use TLS on this listener. An LDAP listener accepts `Disabled`, `StartTLS`, or `LDAPS`. A listener
-    /// with `relay` accepts `Disabled` or `TLS`.
+    /// with `relay` accepts `Disabled` or `TLS`. Required if other hosts can reach an LDAP listener, unless an upstream
+    /// uses cleartext.
     #[serde(default)]
     pub tls: ListenerTls,
-    /// Rejects all cleartext requests except StartTLS with `confidentialityRequired` (13).
+    /// Rejects all cleartext requests except StartTLS with `confidentialityRequired` (13). Required with `StartTLS` if
+    /// other hosts can reach the listener, unless an upstream uses cleartext.
     #[serde(rename = "requireTLS", default, skip_serializing_if = "std::ops::Not::not")]
     pub require_tls: bool,
     /// Enables the PROXY protocol, which a load balancer uses to pass on the client's address.

@@ -1,6 +1,6 @@
 //! Checks the fields of a configuration, and reports everything that is wrong with them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::layers::Layers;
@@ -21,6 +21,7 @@ pub struct Reviewed {
 }
 
 /// Checks a text like [`check`], but opens no file: the operator writes configurations that run on other machines.
+/// It also accepts a listener that omits its TLS options, as the operator's ConfigMaps of earlier releases do.
 pub fn review(text: &str) -> Result<Reviewed, Problems> {
     let layers = read::text(text, Path::new("/"))?;
     let read = Read::of(&layers)?;
@@ -62,9 +63,11 @@ pub fn check<T>(
 ) -> Result<Checked<T>, Problems> {
     let read = Read::of(layers)?;
     let mut config = named_files::resolved(&read.written, |field| layers.folder_of(field));
+    let stated = read.stated();
     let (material, hash, _, warnings) = read.run_checks(|report| {
         overrides.apply(&mut config, report);
         rules::check(&config, report);
+        rules::stated_cleartext::check(&config, |field| stated.contains(field), report);
         load(&config, report)
     })?;
     Ok(Checked { config, material, hash, warnings })
@@ -74,6 +77,8 @@ pub fn check<T>(
 struct Read<'a> {
     layers: &'a Layers,
     written: Config,
+    /// The listeners as the files have them, without defaults.
+    listeners: serde_json::Value,
     problems: Vec<Problem>,
     numbers: Vec<WrongNumber>,
     unreadable: Vec<String>,
@@ -101,12 +106,32 @@ impl<'a> Read<'a> {
         layers.locate(shape_problems.iter_mut().chain(&mut curly_quotes));
         let mut problems = layers.repetitions();
         problems.extend(shape_problems);
+        let listeners = value["listeners"].clone();
         let written = serde_json::from_value(value).map_err(|error| {
             // The shape check knows every rule of the types. If it misses one, the message of serde is shown.
             problems.push(Problem::new("", error.to_string(), "correct that field"));
             Problems(std::mem::take(&mut problems))
         })?;
-        Ok(Self { layers, written, problems, numbers, unreadable, warnings, curly_quotes, order: root.order() })
+        Ok(Self {
+            layers,
+            written,
+            listeners,
+            problems,
+            numbers,
+            unreadable,
+            warnings,
+            curly_quotes,
+            order: root.order(),
+        })
+    }
+
+    /// Returns the fields of the listeners that have a value in the files.
+    fn stated(&self) -> BTreeSet<String> {
+        let listeners = self.listeners.as_array().into_iter().flatten().enumerate();
+        let fields = listeners.flat_map(|(index, listener)| {
+            listener.as_object().into_iter().flatten().map(move |(name, _)| format!("listeners[{index}].{name}"))
+        });
+        fields.collect()
     }
 
     /// Returns the result of `check`, unless `check` or the shape check found a problem.

@@ -15,8 +15,8 @@ pub struct StatusPage {
     /// certificate. Otherwise, the address must be a loopback address.
     #[schemars(extend("format" = "socket-address"))]
     pub address: SocketAddr,
-    /// The users who can sign in with their own directory account. If neither `login` nor `proxyLogin` is set, anyone
-    /// on the local host can use the page.
+    /// The users who can sign in with their own directory account. If neither `login` nor `proxyLogin` is set, only
+    /// root and the proxy's own user on the local host can use the page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<StatusPageLogin>,
     /// Delegates sign-in to a reverse proxy that authenticates users, for example with OpenID Connect.

@@ -45,9 +45,9 @@ pub struct Upstream {
     /// Allows the proxy to send passwords to this server in cleartext. Not required for a server on the local host.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub insecure_allow_cleartext: bool,
-    /// Allows anonymous clients to search and write even though the proxy cannot determine whether the server gives
-    /// them the privileges of the proxy's own identity, which comes from `tls.certificateFile` or `socket`. Not
-    /// required if the server supports the "Who am I?" operation.
+    /// Allows anonymous clients to search and write even though they may get the proxy's own privileges. Required for
+    /// clients on other hosts if the server is on a loopback address or a `socket`. Also required if the proxy has its
+    /// own identity from `tls.certificateFile` or `socket`, and the server does not support the "Who am I?" operation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub insecure_allow_anonymous: bool,
 }

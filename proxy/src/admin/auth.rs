@@ -1,9 +1,10 @@
-//! Controls access to the API: requests need the token, or must come from this machine if no token is configured.
+//! Controls access to the API: requests need the token, or without one, must come from root or the proxy's own user.
 
 use std::net::SocketAddr;
 
 use axum::http::{HeaderMap, StatusCode, header};
 
+use super::local_user::is_root_or_own_user;
 use crate::config::AdminToken;
 
 /// The client address of a request.
@@ -12,7 +13,7 @@ pub(crate) struct Peer(pub(crate) SocketAddr);
 
 /// The address of this host to which a request was sent.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Local(pub(super) SocketAddr);
+pub(crate) struct Local(pub(crate) SocketAddr);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Refused {
@@ -32,18 +33,33 @@ pub(super) enum Refused {
          http://127.0.0.1, or set admin.tokenFile"
     )]
     ForeignHost,
+    #[error(
+        "no token is configured, so the API answers only root and the proxy's own user: use sudo, or set \
+         admin.tokenFile"
+    )]
+    OtherUser,
 }
 
 impl Refused {
     pub(super) fn status(self) -> StatusCode {
         match self {
             Self::NoToken | Self::WrongToken => StatusCode::UNAUTHORIZED,
-            Self::NotLoopback | Self::ForeignHost => StatusCode::FORBIDDEN,
+            Self::NotLoopback | Self::ForeignHost | Self::OtherUser => StatusCode::FORBIDDEN,
         }
     }
 }
 
-pub(super) fn admit(
+pub(super) async fn authorize(
+    token: Option<&AdminToken>,
+    peer: Peer,
+    local: Local,
+    headers: &HeaderMap,
+) -> Result<(), Refused> {
+    admit(token, peer, local, headers)?;
+    if token.is_some() || is_root_or_own_user(peer.0, local.0).await { Ok(()) } else { Err(Refused::OtherUser) }
+}
+
+fn admit(
     token: Option<&AdminToken>,
     Peer(peer): Peer,
     Local(local): Local,

@@ -11,6 +11,7 @@ pub(crate) mod connections;
 pub mod connectivity;
 pub mod flush_body;
 mod guesses;
+pub(crate) mod local_user;
 pub(crate) mod logins;
 mod named_entries;
 pub(crate) mod omitted_suffixes;
@@ -31,7 +32,8 @@ use crate::config::AdminToken;
 use crate::metrics::Metrics;
 use crate::status::Status;
 
-/// The bearer token of the API, replaced by a reload. Without a token the API answers only on loopback.
+/// The bearer token of the API, replaced by a reload. Without a token the API answers only root and the proxy's own
+/// user, on loopback.
 pub type SharedToken = Arc<ArcSwapOption<AdminToken>>;
 
 /// Everything that the admin port's handlers need.

@@ -85,7 +85,7 @@ async fn cache(
     request: Request,
     next: Next,
 ) -> Response {
-    let admitted = auth::admit(state.token.load().as_deref(), peer, local, request.headers());
+    let admitted = auth::authorize(state.token.load_full().as_deref(), peer, local, request.headers()).await;
     match admitted {
         Ok(()) => next.run(request).await,
         Err(refused) => {

@@ -21,6 +21,8 @@ use crate::worker::settings::Settings;
 
 /// Time limit for connecting to the syslog server, and for sending one batch.
 const LIMIT: Duration = Duration::from_secs(5);
+/// Shorter than [`LIMIT`], so that a server without TLS is reported as such, and not as a slow output.
+const HANDSHAKE_LIMIT: Duration = Duration::from_secs(4);
 /// A write that hangs checks at this interval whether a reload has replaced its output.
 const RECHECK: Duration = Duration::from_secs(1);
 /// A full disk or a dead syslog server is logged once in this time.
@@ -36,6 +38,11 @@ pub(super) enum OutputError {
     Stdout(io::Error),
     #[error("cannot send to the syslog server: {}", .0.with_remedy())]
     Connect(#[from] ConnectError),
+    #[error(
+        "the syslog server does not answer the TLS handshake; enable TLS on it, or set audit.output.syslog.tls.mode: \
+         Disabled"
+    )]
+    NoHandshake,
     #[error("the syslog server closed the connection: {0}")]
     Lost(#[from] io::Error),
     #[error("audit.output.syslog: {0}")]
@@ -143,7 +150,9 @@ impl Output {
                     Some(config) => {
                         let server_name = server.tls.certificate_name(Some(&server.host))?;
                         let tls = TargetTls { start_tls: false, config: config.clone(), server_name };
-                        encrypt(stream, &tls).await?
+                        tokio::time::timeout(HANDSHAKE_LIMIT, encrypt(stream, &tls))
+                            .await
+                            .map_err(|_| OutputError::NoHandshake)??
                     }
                     None => stream,
                 }

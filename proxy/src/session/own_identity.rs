@@ -1,33 +1,57 @@
-//! Keeps clients that have not logged in from acting with the proxy's own identity.
+//! Keeps clients that have not logged in from acting with the proxy's own identity or address.
 //!
 //! A directory may log the proxy's connections in by their client certificate or unix socket. An anonymous bind should
-//! end that login, but not every directory shows whether it did. At such a server, an anonymous client's search might
-//! run with the proxy's rights, so it is refused.
+//! end that login, but not every directory shows whether it did. And a directory on the proxy's host may have an access
+//! rule for 127.0.0.1 or for its socket, which must not apply to the clients on other hosts.
 
 use super::Session;
 use super::sharing::is_harmless;
 use crate::codec::frame::Peek;
-use crate::codec::{breadth, op};
+use crate::codec::{breadth, extended, oid, op};
 use crate::metrics::{Operation, RequestResult};
 use crate::refusal::Refusal;
 
 impl Session {
-    /// Refuses the request if it might run with the proxy's own identity. Returns whether it was refused.
+    /// Refuses the request if it might run with the proxy's own privileges. Returns whether it was refused.
     pub(super) fn refuse_as_own_identity(&mut self, request: &[u8], peek: &Peek) -> bool {
-        let Some(target) = self.link.attached().map(|attached| attached.target()) else { return false };
-        if !target.hides_login() || self.link.login().has_name() || reads_root_dse(request, peek) {
+        let Some(attached) = self.link.attached().filter(|_| !self.link.login().has_name()) else { return false };
+        let target = attached.target();
+        let refusal = if target.hides_login() && !reads_root_dse(request, peek) {
+            Refusal::OwnIdentity
+        } else if self.is_remote() && attached.address().is_local() && !needs_no_access(request, peek) {
+            Refusal::OwnAddress
+        } else {
+            return false;
+        };
+        if self.worker.with_settings(|settings| settings.targets.allows_anonymous(target)) {
             return false;
         }
-        if !self.worker.with_settings(|settings| settings.targets.refuses_anonymous(target)) {
-            return false;
-        }
-        self.answer_with_error(peek, Refusal::OwnIdentity);
+        self.answer_with_error(peek, refusal);
         self.worker.shared.metrics.request(Operation::from_tag(peek.op), RequestResult::Other);
         true
+    }
+
+    /// Returns true if the search cache may hold results that a local client got for its address, and this one would not.
+    pub(super) fn must_not_share_anonymous_results(&self) -> bool {
+        self.is_remote() && self.worker.with_settings(|settings| settings.targets.refuses_remote_anonymous())
+    }
+
+    fn is_remote(&self) -> bool {
+        self.source.address().is_some_and(|address| !address.is_loopback())
     }
 }
 
 /// Clients read the rootDSE before their login, to learn how to log in.
 fn reads_root_dse(request: &[u8], peek: &Peek) -> bool {
     peek.op == op::SEARCH_REQUEST && is_harmless(request, peek) && breadth::is_root_dse(&request[peek.op_offset..])
+}
+
+/// Returns true for the rootDSE, "Who am I?", and a cancel.
+fn needs_no_access(request: &[u8], peek: &Peek) -> bool {
+    match peek.op {
+        op::SEARCH_REQUEST => breadth::is_root_dse(&request[peek.op_offset..]),
+        op::EXTENDED_REQUEST => extended::parse_request(request, peek)
+            .is_ok_and(|extended| [oid::WHO_AM_I, oid::CANCEL].contains(&extended.oid)),
+        _ => false,
+    }
 }

@@ -102,6 +102,7 @@ impl Session {
     /// Returns the identity under which the search cache stores and finds this session's answers.
     fn identity(&self) -> Identity<'_> {
         match self.link.login() {
+            Login::Anonymous if self.must_not_share_anonymous_results() => Identity::Uncertain,
             // After a failed bind or one of LDAPv2, the connection may answer unlike other anonymous ones.
             Login::Anonymous if self.link.attached().is_none_or(Attachment::is_anonymous) => Identity::Anonymous,
             Login::Bound(name) if !self.searches.login_is_unchecked => {

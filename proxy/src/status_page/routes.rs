@@ -21,7 +21,7 @@ use super::view::overview::{Overview, unknown};
 use super::view::{devices, forms, health, locked};
 use super::visitor::{Refused, Visitor, sign_out};
 use crate::admin::Requester;
-use crate::admin::auth::Peer;
+use crate::admin::auth::{Local, Peer};
 use crate::admin::connections::Denied;
 use crate::refusal::Denial;
 
@@ -79,11 +79,12 @@ async fn refuse_cross_site_forms(State(page): ThisPage, request: Request, next: 
 async fn require_visitor(
     State(page): ThisPage,
     Extension(Peer(peer)): Extension<Peer>,
+    Extension(Local(local)): Extension<Local>,
     mut request: Request,
     next: Next,
 ) -> Response {
     let Some(config) = page.config() else { return too_slow() };
-    match page.entrance.admit(&config, peer, request.headers()).await {
+    match page.entrance.admit(&config, peer, local, request.headers()).await {
         Ok(visitor) => {
             request.extensions_mut().insert(visitor);
             next.run(request).await

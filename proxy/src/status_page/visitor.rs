@@ -10,6 +10,7 @@ use super::authorization::{Authorization, Rights};
 use super::cookie::{self, KEY_CONTEXT, LoginCookie, Role, Signer};
 use super::people::{People, PeopleError};
 use crate::admin::auth::has_local_host;
+use crate::admin::local_user::is_root_or_own_user;
 use crate::config::{Cidr, ProxyLogin, StatusPage};
 use crate::worker::Shared;
 
@@ -49,6 +50,10 @@ pub(super) enum Refused {
     /// host name.
     #[error("Open this page as localhost. Other names need statusPage.login in the configuration.")]
     ForeignHost,
+    #[error(
+        "Only root and the proxy's own user can open this page. Other users need statusPage.login in the configuration."
+    )]
+    OtherUser,
     #[error("The directory cannot tell whether you may see this page: {0}")]
     Unknown(#[from] PeopleError),
 }
@@ -64,6 +69,7 @@ impl Entrance {
         &self,
         page: &StatusPage,
         peer: SocketAddr,
+        local: SocketAddr,
         headers: &HeaderMap,
     ) -> Result<Visitor, Refused> {
         let signer = self.signer();
@@ -104,8 +110,9 @@ impl Entrance {
             }
             (None, Some(_)) => Err(Refused::SignInElsewhere),
             // The configuration allows this only on a loopback address.
-            (None, None) if has_local_host(headers) => Ok(visitor(None, Role::Flusher, "", false)),
-            (None, None) => Err(Refused::ForeignHost),
+            (None, None) if !has_local_host(headers) => Err(Refused::ForeignHost),
+            (None, None) if is_root_or_own_user(peer, local).await => Ok(visitor(None, Role::Flusher, "", false)),
+            (None, None) => Err(Refused::OtherUser),
         }
     }
 

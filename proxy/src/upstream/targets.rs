@@ -484,8 +484,18 @@ impl Targets {
 
     /// Returns whether clients that have not logged in are refused at `target`, because they might act as the proxy.
     pub fn refuses_anonymous(&self, target: &Target) -> bool {
+        target.hides_login() && !self.allows_anonymous(target)
+    }
+
+    /// Returns `insecureAllowAnonymous` of the target's upstream.
+    pub fn allows_anonymous(&self, target: &Target) -> bool {
         let mut configured = self.upstreams.iter().map(|upstream| &upstream.configured);
-        target.hides_login() && !configured.any(|it| *it.name == *target.upstream && it.insecure_allow_anonymous)
+        configured.any(|it| *it.name == *target.upstream && it.insecure_allow_anonymous)
+    }
+
+    /// Returns true if any server is on this host, and anonymous clients on other hosts may not use it.
+    pub fn refuses_remote_anonymous(&self) -> bool {
+        self.iter().any(|target| target.state.addresses.has_local() && !self.allows_anonymous(target))
     }
 
     /// Returns whether binds to `target` carry the password policy control even if the client did not send it.

@@ -55,13 +55,23 @@ fn every_example_is_accepted_without_a_warning() {
 }
 
 #[test]
+fn the_small_examples_have_account_state_tracking() {
+    for name in ["minimal.yaml", "sidecar.yaml", "cluster/base.yaml"] {
+        let text = fs::read_to_string(deploy().join("examples").join(name)).unwrap();
+        assert!(text.contains("\ndirectory: {}\n"), "{name}");
+    }
+}
+
+#[test]
 fn the_example_of_each_directory_is_complete() {
     let folder = furnished();
     for name in ["openldap", "389ds", "active-directory", "freeipa", "opendj"] {
         let text = fs::read_to_string(deploy().join(format!("examples/{name}.yaml"))).unwrap();
         let config = folder.load(&text).unwrap().config;
         let has_login = config.status_page.expect(name).login.is_some();
-        assert_eq!([config.directory.is_some(), config.soft_lockout.is_some(), has_login], [true; 3], "{name}");
+        assert_eq!([config.directory.is_some(), config.soft_lockout.is_none(), has_login], [true; 3], "{name}");
+        let enabled = folder.load(&text.replace("# softLockout:", "softLockout:")).unwrap();
+        assert!(enabled.config.soft_lockout.is_some(), "{name}");
         assert!(config.upstreams.len() > 1 || config.upstreams[0].discover.is_some(), "{name}");
         assert!(config.cache.state_file.expect(name).starts_with("/var/lib/bindproxy"), "{name}");
         assert_eq!(config.audit.expect(name).output.file, Some(AUDIT_FILE.into()), "{name}");

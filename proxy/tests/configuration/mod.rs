@@ -1,6 +1,7 @@
 //! The configuration as an administrator meets it: what is refused and in which words, what is
 //! accepted, and what comes out of the files that it names.
 
+mod cleartext;
 mod cluster;
 mod command_line;
 mod destinations;

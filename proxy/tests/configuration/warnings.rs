@@ -154,8 +154,8 @@ upstreams: [{{name: dc1, host: localhost, {upstream}}}]"
         folder.load(&text).unwrap().warnings.into_iter().map(|warning| warning.remedy).collect::<Vec<_>>()
     };
     for upstream in ["tls: {mode: LDAPS, caFile: ca.crt}", "tls: {mode: StartTLS, caFile: ca.crt}"] {
-        assert_eq!(told("address: '[::]:389', tls: StartTLS", upstream), ["set `requireTLS: true`"]);
-        assert_eq!(told("address: '192.0.2.1:389'", upstream).len(), 1);
+        assert_eq!(told("address: '[::]:389', tls: StartTLS, requireTLS: false", upstream), ["set `requireTLS: true`"]);
+        assert_eq!(told("address: '192.0.2.1:389', tls: Disabled", upstream).len(), 1);
         assert_eq!(told("address: '[::]:389', tls: StartTLS, requireTLS: true", upstream), [""; 0]);
         for local in ["address: '127.0.0.1:389'", "address: '[::1]:389'", "socket: ldapi"] {
             assert_eq!(told(local, upstream), [""; 0], "{local}");

@@ -48,3 +48,9 @@ impl Drop for Scratch {
         reaper::forget_directory(self.path());
     }
 }
+
+/// Returns the complete copies of state files in a proxy's `RUNTIME_DIRECTORY`.
+pub fn memory_copies(runtime: &Path) -> Vec<PathBuf> {
+    let entries = |folder: PathBuf| std::fs::read_dir(folder).expect("a folder").flatten().map(|entry| entry.path());
+    entries(runtime.to_owned()).flat_map(entries).filter(|copy| copy.extension().is_none()).collect()
+}

@@ -12,7 +12,7 @@ use bindproxy_tests::cluster::Cluster;
 use bindproxy_tests::guessing::{GUESSER, GUESSES, OWNER, RIGHT, Site, assert_stopped, guess, login_from, start};
 use bindproxy_tests::process::Process;
 use bindproxy_tests::proxy::{Configuration, Proxy, binary};
-use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::scratch::{Scratch, memory_copies};
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::{releases, scrape, wait};
 use rustix::process::Signal;
@@ -27,6 +27,7 @@ const WRONG: i32 = 1_800;
 struct Hosts<'a> {
     site: &'a Site,
     files: Scratch,
+    memory: [tempfile::TempDir; 2],
     cluster: Cluster,
     /// The lead of the second host's clock.
     lead: i32,
@@ -43,7 +44,8 @@ struct Learned {
 impl<'a> Hosts<'a> {
     fn new(site: &'a Site, lead: i32) -> Self {
         let files = Scratch::new("hosts");
-        Self { site, cluster: Cluster::new(files.path(), "corp", 2), files, lead }
+        let memory = [(); 2].map(|()| tempfile::tempdir_in("/dev/shm").unwrap());
+        Self { site, cluster: Cluster::new(files.path(), "corp", 2), files, memory, lead }
     }
 
     fn state_file(&self, host: usize) -> PathBuf {
@@ -53,15 +55,18 @@ impl<'a> Hosts<'a> {
     /// The first host, before it has a cluster.
     fn single(&self) -> Configuration {
         let key = self.cluster.member(0).hash_key_file;
-        self.site.soft_lockout("").section("cache", &format!("keyFile: {key:?}, stateFile: {:?}", self.state_file(0)))
+        self.on_host(0).section("cache", &format!("keyFile: {key:?}, stateFile: {:?}", self.state_file(0)))
+    }
+
+    fn on_host(&self, host: usize) -> Configuration {
+        self.site.soft_lockout("").variable("RUNTIME_DIRECTORY", self.memory[host].path())
     }
 
     /// A member that waits for the members on these hosts.
     fn member(&self, host: usize, seeds: &[usize]) -> Configuration {
         let seeds: Vec<SocketAddr> = seeds.iter().map(|&seed| self.cluster.address(seed)).collect();
         let member = self.cluster.member(host).with_seeds(&seeds).with_coordination("Strict");
-        let configuration =
-            self.site.soft_lockout("").member(&member, &format!("stateFile: {:?}", self.state_file(host)));
+        let configuration = self.on_host(host).member(&member, &format!("stateFile: {:?}", self.state_file(host)));
         configuration.clock_lead(if host == 1 { self.lead } else { 0 })
     }
 
@@ -82,11 +87,14 @@ impl<'a> Hosts<'a> {
         members
     }
 
-    /// Returns the facts in a host's state file.
+    /// Returns the facts in a host's state file and in its copy in memory.
     fn saved(&self, host: usize) -> Vec<Fact> {
         let key = std::fs::read(self.cluster.member(0).hash_key_file).unwrap().try_into().unwrap();
-        let Ok(contents) = std::fs::read(self.state_file(host)) else { return Vec::new() };
-        format::open(&contents, &[&key], Tick(0).after(Duration::from_secs(1 << 33))).unwrap().facts
+        // While a write is in progress, there are two copies, and the state file belongs to the older.
+        let copies = Some(memory_copies(self.memory[host].path())).filter(|copies| copies.len() == 1);
+        let files = copies.into_iter().flatten().chain([self.state_file(host)]);
+        let open = |contents: Vec<u8>| format::open(&contents, &[&key], Tick(0).after(Duration::from_secs(1 << 33)));
+        files.filter_map(|file| std::fs::read(file).ok()).flat_map(|contents| open(contents).unwrap().facts).collect()
     }
 }
 
@@ -259,7 +267,8 @@ fn the_file_of_each_release_opens_whole_in_a_member_and_the_release_opens_the_me
 
         let [first, second] = hosts.start_in_turn(0);
         assert!(unread(&first).is_empty());
-        assert_eq!(login_from(OWNER, &second.endpoint(), &dn, "stale"), 49);
+        // A rollback keeps the failures that a device repeats.
+        assert_eq!([&second, &first, &first].map(|it| login_from(OWNER, &it.endpoint(), &dn, "stale")), [49; 3]);
         assert_eq!(site.slapd.failures(&dn), 1, "{}", release.commit());
         [first, second].into_iter().for_each(stop);
         let kept = hosts.saved(1);

@@ -76,8 +76,8 @@ fn logins_go_on_while_events_are_lost() {
     let syslog = TcpListener::bind("127.0.0.1:0").unwrap();
     let full = "output: {file: /dev/full}".to_owned();
     // It accepts connections and reads nothing until the end.
-    let silent =
-        format!("format: ECS, output: {{syslog: {{host: 127.0.0.1, port: {}}}}}", syslog.local_addr().unwrap().port());
+    let port = syslog.local_addr().unwrap().port();
+    let silent = format!("format: ECS, output: {{syslog: {{host: 127.0.0.1, port: {port}, tls: {{mode: Disabled}}}}}}");
     for (fields, result) in [(full, "dropped"), (silent, "written")] {
         let proxy = Configuration::in_front_of(&slapd.endpoint()).section("audit", &fields).start();
         assert_eq!(login(&proxy.endpoint(), &dn, "old"), 49);
@@ -98,6 +98,20 @@ fn logins_go_on_while_events_are_lost() {
     assert!(time.len() == "2030-01-02T03:04:05Z".len() && time.ends_with('Z'), "{message}");
     assert_eq!(host, std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap().trim());
     assert_eq!(serde_json::from_str::<Value>(event).unwrap()["user"]["name"], "unaudited");
+}
+
+#[test]
+fn a_syslog_server_gets_tls_by_default_and_one_without_it_is_reported_with_the_fix() {
+    const TLS_HANDSHAKE: u8 = 0x16;
+    let slapd = Slapd::shared();
+    let syslog = TcpListener::bind("127.0.0.1:0").unwrap();
+    let fields = format!("output: {{syslog: {{host: localhost, port: {}}}}}", syslog.local_addr().unwrap().port());
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("audit", &fields).start();
+    assert_eq!(login(&proxy.endpoint(), &slapd.add_user("syslog-default", "right"), "old"), 49);
+    let (mut connection, mut first) = (syslog.accept().unwrap().0, [0]);
+    connection.read_exact(&mut first).unwrap();
+    assert_eq!(first, [TLS_HANDSHAKE]);
+    wait::until_true("the fix", 2 * PATIENCE, || proxy.log().contains("set audit.output.syslog.tls.mode: Disabled"));
 }
 
 type Connection = BufReader<StreamOwned<ServerConnection, TcpStream>>;

@@ -14,7 +14,8 @@ const CLIENT: &str = "192.0.2.7";
 /// A proxy with `tellClientAddress` of this value, and a client with the address [`CLIENT`].
 fn client_of(slapd: &Slapd, value: &str) -> (Proxy, Connection) {
     let address = ports::free_address();
-    let proxy = Configuration::in_front_of(&slapd.endpoint())
+    let proxy = Configuration::default()
+        .upstream("directory", &slapd.endpoint(), "insecureAllowAnonymous: true")
         .section("upstreamPolicy", &format!("tellClientAddress: {value}"))
         .listener(&format!(
             "name: lb, address: \"{address}\", proxyProtocol: {{mode: V2, trustedCIDRs: [127.0.0.0/8]}}"

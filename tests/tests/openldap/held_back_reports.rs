@@ -234,9 +234,13 @@ mod slow {
         assert_eq!(bind(&short, MAIL, "old"), 49);
         wait::until_true("the TTL to end", PATIENCE, || explain(&short)["entries"][0]["remainingSeconds"] == 0);
         sleep(PAUSE);
+        // It has never succeeded, so it gets one retry.
+        assert_eq!((told(&short).0, bind(&short, MAIL, "old")), (false, 49));
+        wait::until_true("the TTL to end", PATIENCE, || explain(&short)["entries"][0]["remainingSeconds"] == 0);
+        sleep(PAUSE);
         let (is_refused, next) = told(&short);
         assert!(is_refused && next.starts_with("the cache rejects 1 incorrect password"), "{next}");
-        assert_eq!((bind(&short, MAIL, "old"), slapd.failures(&Slapd::dn("alice"))), (49, 1));
+        assert_eq!((bind(&short, MAIL, "old"), slapd.failures(&Slapd::dn("alice"))), (49, 2));
     }
 
     #[test]

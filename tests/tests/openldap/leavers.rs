@@ -1,4 +1,4 @@
-//! The hashes of people who no longer log in: what a copy of the state file gives away, and how to get rid of it.
+//! The hashes of people who no longer log in: what the state file's copy in memory gives away, and how to get rid of it.
 
 use std::process::Command;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use bindproxy_tests::guessing::{self, GUESSER, OWNER, RIGHT, Site, login_from};
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::proxy::{Configuration, Proxy, binary};
 use bindproxy_tests::reading::ask;
-use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::scratch::{Scratch, memory_copies};
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait::PATIENCE;
 use bindproxy_tests::{process, request};
@@ -18,6 +18,7 @@ use bindproxy_tests::{process, request};
 struct Host {
     site: Site,
     files: Scratch,
+    memory: tempfile::TempDir,
     old: [u8; 32],
     new: [u8; 32],
 }
@@ -27,7 +28,8 @@ impl Host {
         let (files, old, new) = (Scratch::new("leavers"), new_hash_key(), new_hash_key());
         files.write("old", old);
         files.write("new", new);
-        Self { site: Site::start(&Settings::default()), files, old, new }
+        let memory = tempfile::tempdir_in("/dev/shm").unwrap();
+        Self { site: Site::start(&Settings::default()), files, memory, old, new }
     }
 
     fn with_keys(&self, key: &str, previous: Option<&str>) -> Configuration {
@@ -35,12 +37,14 @@ impl Host {
         let previous = previous.map(|name| file("previousKeyFile", name)).unwrap_or_default();
         self.site
             .soft_lockout("")
+            .variable("RUNTIME_DIRECTORY", self.memory.path())
             .section("cache", &[file("stateFile", "failures"), file("keyFile", key), previous].concat())
     }
 
-    /// Returns whether somebody who opens the state file with one key can confirm the password of `dn` with another.
+    /// Returns whether somebody who opens the copy with one key can confirm the password of `dn` with another.
     fn reveals(&self, dn: &str, opening: &[u8; 32], hashing: [u8; 32]) -> bool {
-        let contents = std::fs::read(self.files.join("failures")).unwrap();
+        let [copy] = memory_copies(self.memory.path()).try_into().unwrap();
+        let contents = std::fs::read(copy).unwrap();
         let facts = format::open(&contents, &[opening], Tick(0).after(Duration::from_secs(1 << 33))).unwrap().facts;
         let keys = Keys::new(&HashKey::from_bytes(hashing), None, true);
         let guess = keys.credential(LdapVersion::V3, dn.as_bytes(), RIGHT.as_bytes()).digest.password();

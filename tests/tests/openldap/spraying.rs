@@ -170,7 +170,8 @@ fn the_state_file_is_as_long_as_without_spraying() {
     let [with_it, without] = [("with", with(&slapd, "")), ("without", plain)].map(|(file, configuration)| {
         let cache = format!("keyFile: {}, stateFile: {}", key.display(), files.join(file).display());
         let mut proxy = configuration.section("cache", &cache).start();
-        try_for(&proxy.endpoint(), 0..20, WINTER, 49);
+        // The file keeps only the failures that are repeated.
+        (0..3).for_each(|_| try_for(&proxy.endpoint(), 0..20, WINTER, 49));
         assert_eq!(login(&proxy.endpoint(), &dn(GUESSED[0]), WINTER), 0);
         assert_eq!(sprayed(&proxy), usize::from(file == "with"));
         proxy.terminate();

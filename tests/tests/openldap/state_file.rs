@@ -251,7 +251,10 @@ mod slow {
                     names.push(slapd.add_user(&format!("{user}-state-{release}-{}", names.len()), "right"));
                 }
                 let mut proxy = site.configuration.clone().program(&program).start();
-                assert!(names.iter().all(|name| login(&proxy.endpoint(), name, "stale") == 49));
+                // A rollback keeps the failures that a device repeats.
+                for _ in 0..3 {
+                    assert!(names.iter().all(|name| login(&proxy.endpoint(), name, "stale") == 49));
+                }
                 proxy.terminate();
                 assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
             }

@@ -13,10 +13,11 @@ use crate::schema::{inlined, items, refusals};
 const CHARTS: [&str; 2] = ["charts/bindproxy-operator", "charts/bindproxy-crds"];
 
 /// A changed default must also be in `ALWAYS_WRITTEN` in `proxy/config/src/brief.rs`, or known to `hash.rs`.
-const IN_THE_CONFIGURATION: &[&str] = &[];
+const IN_THE_CONFIGURATION: &[&str] = &[r#".audit.output.syslog.tls.mode: default "Disabled" is now "TLS""#];
 
-/// A rule belongs here only if it holds for every BindProxy that a release without it accepted.
-const IN_THE_CRD: &[&str] = &[];
+/// A rule belongs here only if it holds for every BindProxy that a release without it accepted. So does a
+/// changed default, because the API server has stored the earlier one in those objects.
+const IN_THE_CRD: &[&str] = &[r#".spec.audit.output.syslog.tls.mode: default "Disabled" is now "TLS""#];
 
 const IN_THE_OPERATORS_VALUES: &[&str] = &[];
 

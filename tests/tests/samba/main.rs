@@ -9,6 +9,7 @@ mod elsewhere;
 #[path = "../every_directory/mod.rs"]
 mod every_directory;
 mod help_desk;
+mod locked_account;
 mod names;
 mod not_poisoned;
 mod obstacles;

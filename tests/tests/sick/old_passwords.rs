@@ -14,7 +14,7 @@ use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, Proxy, binary};
 use bindproxy_tests::releases;
 use bindproxy_tests::request::{self, Change};
-use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::scratch::{Scratch, memory_copies};
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
@@ -43,6 +43,7 @@ struct Site {
     members: Vec<Proxy>,
     people: Vec<String>,
     files: Scratch,
+    memory: tempfile::TempDir,
 }
 
 impl Site {
@@ -66,7 +67,7 @@ impl Site {
                 .remove(0)
         };
         let people: Vec<String> = (0..people).map(add).collect();
-        let files = Scratch::new("members");
+        let (files, memory) = (Scratch::new("members"), tempfile::tempdir_in("/dev/shm").unwrap());
         let mut shared = Configuration::default().section("upstreamPolicy", "connectTimeoutSeconds: 60");
         for (number, server) in servers.iter().enumerate() {
             shared = shared.upstream(&format!("ldap{number}"), &server.endpoint(), &format!("priority: {number}"));
@@ -77,11 +78,11 @@ impl Site {
         let members = if programs.len() == 1 {
             let (key, state) = (files.write("key", new_hash_key()), files.join("state"));
             let cache = format!("{cache}, keyFile: {}, stateFile: {}", key.display(), state.display());
-            vec![shared.section("cache", &cache).start()]
+            vec![shared.section("cache", &cache).variable("RUNTIME_DIRECTORY", memory.path()).start()]
         } else {
             cluster(&shared, programs, cache, &files)
         };
-        let site = Self { servers, members, people, files };
+        let site = Self { servers, members, people, files, memory };
         assert!(site.round(0).iter().all(|code| *code == 0));
         site
     }
@@ -124,10 +125,12 @@ impl Site {
         }
     }
 
-    /// Returns how many passwords have failed more than once, according to the state file of a single proxy.
+    /// Returns how many passwords have failed more than once, according to a single proxy's copy in memory.
     fn saved_repeated_failures(&self) -> usize {
         let key = std::fs::read(self.files.join("key")).unwrap().try_into().unwrap();
-        let Ok(contents) = std::fs::read(self.files.join("state")) else { return 0 };
+        // While a write is in progress, there are two copies, and the state file belongs to the older.
+        let [copy] = &memory_copies(self.memory.path())[..] else { return 0 };
+        let Ok(contents) = std::fs::read(copy) else { return 0 };
         let facts = format::open(&contents, &[&key], Tick(0).after(Duration::from_secs(1 << 33))).unwrap().facts;
         facts.iter().filter(|fact| matches!(fact, Fact::Failure(failure) if failure.level > 0)).count()
     }

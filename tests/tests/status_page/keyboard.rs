@@ -9,7 +9,7 @@ use crate::{Fixture, OLD_PASSWORD};
 fn sign_in_look_up_and_forget_with_the_keyboard_alone() {
     let fixture = Fixture::open("keyboard");
     let browser = Browser::start();
-    let long_name = format!("uid={}", "W".repeat(496));
+    let long_name = fixture.slapd.add_user_with("long-keyboard", "right", &[("displayName", &"W".repeat(496))]);
     (0..3).for_each(|_| assert_eq!(login(&fixture.proxy.endpoint(), &long_name, OLD_PASSWORD), 49));
 
     // A link in a ticket leads to the answer by way of the login.

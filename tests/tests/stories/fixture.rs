@@ -137,6 +137,8 @@ impl<'d> Fixture<'d> {
             let name = self.directory.dn(&format!("{}-{password}-{number}", self.user));
             assert_eq!(stranger.bind(&name, password), 49, "{name}");
         }
+        // See `login_and_read`.
+        stranger.try_bind("", "");
         self.tap.take();
     }
 

@@ -10,7 +10,7 @@ use bindproxy_tests::{reading, scrape};
 use serde_json::json;
 
 use crate::directory::READER_PASSWORD;
-use crate::setup::{CHECK_SECONDS, HOUR, Kind, SHORT_MAX_TTL_SECONDS, SPRAYED_NAMES, Setup};
+use crate::setup::{CHECK_SECONDS, HOUR, Kind, SHORT_MAX_TTL_SECONDS, SHORT_TTL_SECONDS, SPRAYED_NAMES, Setup};
 
 const CLUSTER: &str = "stories/corp";
 
@@ -132,7 +132,7 @@ fn members(shared: &Configuration, setup: &Setup, files: &Scratch) -> Vec<Config
     let key = files.write("key", new_hash_key());
     let mut cache = "firstTTLSeconds: 1".to_owned();
     if setup.has_short_ttls {
-        cache += &format!(", ttlSeconds: 2, maxTTLSeconds: {SHORT_MAX_TTL_SECONDS}");
+        cache += &format!(", ttlSeconds: {SHORT_TTL_SECONDS}, maxTTLSeconds: {SHORT_MAX_TTL_SECONDS}");
     }
     if setup.is_in_shadow {
         cache += ", mode: Shadow";

@@ -2,6 +2,8 @@
 
 /// Longer than any story.
 pub(crate) const HOUR: u64 = 3_600;
+/// `ttlSeconds` with [`Setup::has_short_ttls`].
+pub(crate) const SHORT_TTL_SECONDS: u64 = 2;
 /// `maxTTLSeconds` with [`Setup::has_short_ttls`].
 pub(crate) const SHORT_MAX_TTL_SECONDS: u64 = 4;
 pub(crate) const CHECK_SECONDS: u64 = 1;

@@ -2,7 +2,7 @@
 
 use super::servers::{Kind, ServerFields};
 use crate::problem::Report;
-use crate::{Audit, AuditOutput, RelayTlsMode, SyslogServer};
+use crate::{Audit, AuditOutput, SyslogServer, SyslogTlsMode};
 
 pub(super) fn check(audit: &Audit, report: &mut Report) {
     let Audit { format: _, output, interval_seconds: _, operations: _ } = audit;
@@ -22,12 +22,12 @@ pub(super) fn check(audit: &Audit, report: &mut Report) {
         };
         server.check_place(report);
         match tls.mode {
-            RelayTlsMode::Disabled => {
+            SyslogTlsMode::Disabled => {
                 server.check_no_tls(report);
                 let remedy = "set `tls: {mode: TLS}`";
                 report.warning("audit.output.syslog.tls", &[], "user names are sent in cleartext", remedy);
             }
-            RelayTlsMode::TLS => server.check_tls(report),
+            SyslogTlsMode::TLS => server.check_tls(report),
         }
     }
 }

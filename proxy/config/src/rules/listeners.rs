@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::net::SocketAddr;
 
+use super::stated_cleartext::cleartext_option;
 use super::{name, socket, trusted_network};
 use crate::problem::Report;
 use crate::tree::{element, quoted};
@@ -136,8 +137,7 @@ fn when_down(report: &mut Report, path: &str, listener: &Listener) {
 /// Warns of a listener that takes passwords in clear text from other hosts while an upstream uses TLS. A directory may
 /// refuse simple binds without TLS, but it sees only the proxy's encrypted connection, so it would accept them.
 fn clear_text(report: &mut Report, path: &str, listener: &Listener, upstreams: &[Upstream]) {
-    let is_reached_by_others = listener.address.is_some_and(|address| !address.ip().to_canonical().is_loopback());
-    if !is_reached_by_others || listener.relay.is_some() || listener.require_tls {
+    if cleartext_option(listener).is_none() {
         return;
     }
     let Some(upstream) = upstreams.iter().find(|upstream| upstream.tls.mode != UpstreamTlsMode::Disabled) else {

@@ -15,6 +15,7 @@ mod relays;
 mod search_cache;
 mod servers;
 mod sources;
+pub(crate) mod stated_cleartext;
 mod status_page;
 mod upstreams;
 mod verdicts;

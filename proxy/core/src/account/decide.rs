@@ -134,6 +134,9 @@ pub enum Retention {
     Briefly,
     /// For the TTL of a failure without account state.
     PlainTtl,
+    /// For `firstTTLSeconds` at first, and the same for a known-good password as for any other. The account may be
+    /// locked, and any difference would show an attacker which guess was correct.
+    AsIfUnknown,
 }
 
 impl Retention {
@@ -142,7 +145,7 @@ impl Retention {
         match self {
             Self::UntilChange(version) => Some(version),
             Self::ForTtl(version) => Some(for_ttl(version)),
-            Self::Nothing | Self::Briefly | Self::PlainTtl => None,
+            Self::Nothing | Self::Briefly | Self::PlainTtl | Self::AsIfUnknown => None,
         }
     }
 

@@ -140,6 +140,22 @@ impl Kind {
         }
     }
 
+    /// Returns true if the password of a disabled or expired account is neither checked nor counted.
+    pub(crate) fn ignores_passwords_while_barred(self) -> bool {
+        match self {
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => true,
+            Self::OpenDj | Self::ActiveDirectory => false,
+        }
+    }
+
+    /// Returns true if an outage of a password backend, such as saslauthd, looks like an incorrect password.
+    pub(crate) fn hides_backend_outages(self) -> bool {
+        match self {
+            Self::OpenLdap | Self::DirectoryServer389 | Self::OpenDj => true,
+            Self::FreeIpa | Self::ActiveDirectory => false,
+        }
+    }
+
     /// Returns true if a reset can remove the time of the last change, as "must change at next logon" sets `pwdLastSet`
     /// to 0.
     pub(crate) fn may_clear_change_time(self) -> bool {

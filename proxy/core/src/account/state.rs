@@ -165,6 +165,12 @@ pub enum LockEnd {
 }
 
 impl AccountState {
+    /// Returns true if the directory rejects every password alike, and counts no failure.
+    pub(crate) fn checks_no_password(&self) -> bool {
+        let is_barred = matches!(self.status, AccountStatus::Disabled | AccountStatus::Expired | AccountStatus::NotNow);
+        self.lock.is_in_force() || (is_barred && self.directory.ignores_passwords_while_barred())
+    }
+
     /// Returns true if a change of the password would change [`Self::password_version`].
     pub(crate) fn shows_changes(&self) -> bool {
         match self.changed {

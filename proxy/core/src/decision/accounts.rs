@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::locked_accounts::LockedAccounts;
 use crate::account::decide::{self, CurrentVersion};
 use crate::account::policy_discovery::POLICY_DISCOVERY_INTERVAL;
 use crate::account::{AccountId, AccountPolicy, AccountState, Kind, Lockout, LockoutPolicy, PasswordVersion};
@@ -102,6 +103,7 @@ pub struct Accounts {
     bucket_count: usize,
     /// For each account with a stopped source, when it is to be read again.
     stop_checks: Mutex<HashMap<AccountId, Tick>>,
+    pub(super) locked: LockedAccounts,
 }
 
 /// What the last read of a name has shown.
@@ -160,7 +162,7 @@ impl Default for Accounts {
 
 impl Accounts {
     pub(super) fn with_buckets(bucket_count: usize) -> Self {
-        Self { cached: OnceLock::new(), bucket_count, stop_checks: Mutex::default() }
+        Self { cached: OnceLock::new(), bucket_count, stop_checks: Mutex::default(), locked: LockedAccounts::default() }
     }
 
     #[inline]
@@ -171,6 +173,15 @@ impl Accounts {
     /// Returns the account that has this name, if it was read before.
     pub fn id(&self, name: &NameKey) -> Option<AccountId> {
         self.last_read(name)?.account
+    }
+
+    /// Returns true if a read has found no account for this name, here or at another member, and it has never logged in.
+    pub fn has_no_account<W>(&self, cache: &BindCache<W>, name: &NameKey, now: Tick) -> bool {
+        let is_missing = match self.last_read(name).and_then(|last| last.current_version) {
+            Some(current) => current == CurrentVersion::NOBODY,
+            None => cache.shards().has_failure_without_account(name, now),
+        };
+        is_missing && !cache.shards().has_logged_in(name)
     }
 
     /// Returns the record by which the binds of this name are judged while its account cannot be read.
@@ -220,6 +231,11 @@ impl Accounts {
                 Some(_) | None => (None, None, read.threshold()),
             },
         };
+        match read.state() {
+            Some(state) if state.checks_no_password() => self.locked.note(state.account, now),
+            Some(state) => self.locked.remove(state.account),
+            None => {}
+        }
         let policy_due_at = now.after(POLICY_DISCOVERY_INTERVAL);
         *self.bucket(&name).lock() = Some(LastRead {
             name,
@@ -299,6 +315,6 @@ impl Clone for Accounts {
     fn clone(&self) -> Self {
         let cached: Box<[_]> = self.all_buckets().iter().map(|bucket| Mutex::new(*bucket.lock())).collect();
         let stop_checks = Mutex::new(self.stop_checks.lock().clone());
-        Self { cached: cached.into(), bucket_count: self.bucket_count, stop_checks }
+        Self { cached: cached.into(), bucket_count: self.bucket_count, stop_checks, locked: self.locked.clone() }
     }
 }

@@ -15,6 +15,7 @@ pub mod ask_owner;
 mod exhaustive;
 pub mod flow;
 pub mod judge;
+mod locked_accounts;
 pub mod login_queue;
 pub mod step;
 #[cfg(test)]

@@ -16,6 +16,10 @@ use crate::time::Tick;
 /// Maximum number of bytes of a name in the report. A name of exactly this length may have been cut.
 pub const MAX_NAME: usize = 512;
 
+/// A name without an account is shown once it has failed so often, over at least this time. It then comes from a device.
+const FAILURES_OF_DEVICE: u64 = 3;
+const RECURRENCE_OF_DEVICE: Duration = Duration::from_secs(600);
+
 /// The name, source and listener of a failed bind.
 #[derive(Clone, Copy, Debug)]
 pub struct Device<'a> {
@@ -102,19 +106,34 @@ impl Offenders {
     }
 
     /// Counts a failed bind. Allocates only for a new pair.
-    pub fn record(&mut self, device: &Device<'_>, failed: Failed, now: Tick) {
+    pub fn record(&mut self, device: &Device<'_>, failed: Failed, has_no_account: impl FnOnce() -> bool, now: Tick) {
+        let at = self.count(device, failed, now);
+        let pair = &mut self.pairs[at].offender;
+        let failures = pair.failures - pair.overcount;
+        if failures == 1 || pair.shown_name().is_none() {
+            let has_recurred = failures >= FAILURES_OF_DEVICE && now.since(pair.first_seen) >= RECURRENCE_OF_DEVICE;
+            pair.is_name_hidden = !has_recurred && has_no_account();
+            if pair.name.is_empty() {
+                pair.name = cut(device.name);
+            }
+        }
+    }
+
+    /// Returns the position of the pair.
+    #[inline]
+    fn count(&mut self, device: &Device<'_>, failed: Failed, now: Tick) -> usize {
         let &Device { key, name: _, source, listener } = device;
         let tally = Tally::of(failed);
         let Some(at) = self.position(&key, source) else {
-            self.add(first_bind(device, tally, now), now);
-            return;
+            return self.add(first_bind(device, tally, now), now);
         };
         let pair = &mut self.pairs[at].offender;
         // Alice's phone was mended last month, and today she mistypes at the same mail server. Added up, that would look
         // like the phone again. A weekly job keeps its counts, because its password stays the same.
         if now > pair.last_seen.after(ACTIVE_FOR) && !pair.tally.passwords.includes(tally.passwords) {
             let forgotten_until = Some(pair.last_seen);
-            return self.put(at, Offender { forgotten_until, ..first_bind(device, tally, now) });
+            self.put(at, Offender { forgotten_until, ..first_bind(device, tally, now) });
+            return at;
         }
         pair.failures += 1;
         self.counts[at] = pair.failures;
@@ -123,6 +142,7 @@ impl Offenders {
         if !Arc::ptr_eq(&pair.listener, listener) {
             pair.listener = Arc::clone(listener);
         }
+        at
     }
 
     /// Copies the pairs that are wanted, in no order.
@@ -256,7 +276,7 @@ impl Pair {
 fn first_bind(&Device { key, name, source, listener }: &Device<'_>, tally: Tally, now: Tick) -> Offender {
     Offender {
         key,
-        name: name[..name.len().min(MAX_NAME)].into(),
+        name: cut(name),
         source,
         listener: Arc::clone(listener),
         failures: 1,
@@ -265,7 +285,12 @@ fn first_bind(&Device { key, name, source, listener }: &Device<'_>, tally: Tally
         first_seen: now,
         last_seen: now,
         forgotten_until: None,
+        is_name_hidden: false,
     }
+}
+
+fn cut(name: &[u8]) -> Arc<[u8]> {
+    name[..name.len().min(MAX_NAME)].into()
 }
 
 /// Clients cannot cause collisions, because the name's key is a keyed hash.

@@ -30,6 +30,22 @@ pub struct Offender {
     pub last_seen: Tick,
     /// The last bind before the counts of this pair began anew, if they did.
     pub forgotten_until: Option<Tick>,
+    /// True if the name has no account, and may be a password that a user typed into the wrong field.
+    #[serde(skip)]
+    pub is_name_hidden: bool,
+}
+
+impl Offender {
+    /// Returns the name, unless only its short hash may be shown. A name that was hidden when it was handed over is empty.
+    pub fn shown_name(&self) -> Option<&[u8]> {
+        (!self.is_name_hidden && !self.name.is_empty()).then_some(&self.name)
+    }
+
+    /// Returns the pair as another member may get it.
+    #[must_use]
+    pub fn for_handover(self) -> Self {
+        Self { name: self.shown_name().unwrap_or_default().into(), ..self }
+    }
 }
 
 /// Some pairs of name and source, from one table or from several that share no name.

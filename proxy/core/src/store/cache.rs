@@ -93,6 +93,11 @@ impl<W> BindCache<W> {
         Origin::new(u64::from(self.origin.load(Ordering::Relaxed)))
     }
 
+    /// Returns `cache.ttlSeconds`.
+    pub fn ttl(&self) -> Duration {
+        self.policy.load().ttl
+    }
+
     /// Replaces the policy. Existing entries keep their TTL.
     pub fn set_policy(&self, policy: StorePolicy) {
         self.policy.store(Arc::new(policy));

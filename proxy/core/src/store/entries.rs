@@ -25,6 +25,9 @@ pub(super) const PEER_BUCKET: usize = SOURCE_BUCKETS;
 /// A failure that is valid until the account changes is kept for at least this time after its last use.
 const MIN_RETENTION_WITH_VERSION: Duration = Duration::from_secs(2 * 86_400);
 
+/// A password that is rejected from the cache so often comes from a device. A user may make the same typo twice.
+const HITS_OF_DEVICE: u32 = 2;
+
 /// Marks the end of a chain.
 const END: u32 = u32::MAX;
 
@@ -48,6 +51,8 @@ pub(super) struct Entry {
     /// Whether the entry is counted in [`Entries::live`]. Sweeps and purges clear it, so it can outlast the TTL a
     /// little.
     live: bool,
+    /// True once it has had [`HITS_OF_DEVICE`], also before a restart.
+    is_repeated: bool,
 }
 
 /// What decides whether a stored failure may be repeated.
@@ -74,9 +79,11 @@ impl Entry {
         }
     }
 
-    fn hit(&mut self, now: Tick) {
+    /// Returns true if this hit makes it a repeated failure.
+    fn hit(&mut self, now: Tick) -> bool {
         self.hits = self.hits.saturating_add(1);
         self.used = CoarseTick::of(now);
+        self.hits == HITS_OF_DEVICE && !std::mem::replace(&mut self.is_repeated, true)
     }
 
     /// Returns the end of the time for which an expired entry is kept.
@@ -165,6 +172,7 @@ pub(super) struct Entries {
     pub(super) per_source: Vec<u32>,
     pub(super) evicted: u64,
     expired: u64,
+    has_new_repeat: bool,
 }
 
 impl Entries {
@@ -179,6 +187,7 @@ impl Entries {
             per_source: Vec::new(),
             evicted: 0,
             expired: 0,
+            has_new_repeat: false,
         }
     }
 
@@ -227,7 +236,7 @@ impl Entries {
         if !holds(failure).unwrap_or(is_live) {
             return None;
         }
-        entry.hit(now);
+        self.has_new_repeat |= entry.hit(now);
         Some(Arc::clone(&entry.verdict))
     }
 
@@ -240,6 +249,25 @@ impl Entries {
     /// Returns how often an entry has answered a bind.
     pub(super) fn hits(&self, name: &NameKey, digest: &Digest) -> u32 {
         self.find(name, digest).and_then(|slot| self.slab.get(slot)).map_or(0, |entry| entry.hits)
+    }
+
+    pub(super) fn count_since(&self, name: &NameKey, since: Option<Tick>) -> usize {
+        let entries = self.chain(name).filter_map(|slot| self.slab.get(slot));
+        entries.filter(|entry| Some(entry.stamp.at()) >= since).count()
+    }
+
+    pub(super) fn is_repeated(&self, name: &NameKey, digest: &Digest) -> bool {
+        self.find(name, digest).and_then(|slot| self.slab.get(slot)).is_some_and(|entry| entry.is_repeated)
+    }
+
+    pub(super) fn mark_repeated(&mut self, name: &NameKey, digest: &Digest) {
+        if let Some(entry) = self.find(name, digest).and_then(|slot| self.slab.get_mut(slot)) {
+            entry.is_repeated = true;
+        }
+    }
+
+    pub(super) fn take_new_repeat(&mut self) -> bool {
+        std::mem::take(&mut self.has_new_repeat)
     }
 
     /// Returns the state of a digest's entry, unless it is too old to count.
@@ -279,7 +307,7 @@ impl Entries {
     /// Extends the life of a failure after the directory has shown that it is still valid, and counts a hit.
     pub(super) fn confirm(&mut self, name: &NameKey, digest: &Digest, expires: Tick, now: Tick) {
         let Some(entry) = self.find(name, digest).and_then(|slot| self.slab.get_mut(slot)) else { return };
-        entry.hit(now);
+        self.has_new_repeat |= entry.hit(now);
         entry.expires = entry.expires.max(expires);
         let revives = !entry.live && entry.expires > now;
         self.live += usize::from(revives);
@@ -328,6 +356,7 @@ impl Entries {
             source: source as u16,
             level,
             live,
+            is_repeated: false,
         });
         self.link(slot, &failure.name);
         true

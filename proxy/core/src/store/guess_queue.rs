@@ -17,7 +17,7 @@ pub(crate) enum Awaited {
     StopCheck,
     /// The read that finds the account of a name with a good password.
     FirstRead,
-    /// The lock on an account for which nobody is stopped. This queue only counts its guesses, and keeps none waiting.
+    /// The lock on an account for which nobody is stopped, as without soft lockout. This queue only counts its guesses, and keeps none waiting.
     Lock,
 }
 

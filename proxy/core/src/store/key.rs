@@ -169,6 +169,20 @@ impl fmt::Debug for Digest {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PasswordTag(pub u64);
 
+impl PasswordTag {
+    /// The upper 48 bits of a tag that stands for no password.
+    const BLANK: u64 = 0xB1A2_B1A2_B1A2;
+
+    /// Returns a tag that takes the place of a real one in the state file.
+    pub(super) fn blank(serial: u16) -> Self {
+        Self(Self::BLANK << 16 | u64::from(serial))
+    }
+
+    pub fn is_blank(self) -> bool {
+        self.0 >> 16 == Self::BLANK
+    }
+}
+
 impl fmt::Debug for PasswordTag {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("PasswordTag(..)")
@@ -333,7 +347,7 @@ impl Keys {
         })
     }
 
-    pub(super) fn password_tags(&self, account: &[u8; 16], password: &[u8]) -> PasswordTags {
+    pub fn password_tags(&self, account: &[u8; 16], password: &[u8]) -> PasswordTags {
         // The account's ID takes the place of a name's hash. The two cannot collide, because nobody can find a name
         // whose hash ends in 16 zero bytes.
         let mut holder = [0; 32];

@@ -49,6 +49,7 @@ mod trust;
 mod ttl;
 mod unknown_changes;
 pub mod verdict;
+mod without_secrets;
 
 pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS_PER_SHARD};
 pub use effect::{Delivery, NotRecorded, PurgeCause, StoreEffect};
@@ -70,7 +71,7 @@ pub use provisional_failures::{ProvisionalFailure, ProvisionalFailures};
 pub use purge::{FlushScope, Flushed};
 pub use replicate::{ComparedFacts, Export};
 pub use rules::{VerdictClass, VerdictRules};
-pub use saved::{Restorable, Role, Saved};
+pub use saved::{Restorable, Role, Saved, SavedFile};
 pub use settle::{Outcome, Settled};
 pub use shards::{Shards, Stats};
 pub use source::{ApplicationId, Source};

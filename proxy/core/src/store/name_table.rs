@@ -230,6 +230,11 @@ impl NameTable {
         self.get(name).is_some_and(|known| known.facts.successes[0].at != EventTime::NEVER)
     }
 
+    /// Returns the time of the name's latest success, even if that password has failed since.
+    pub(super) fn last_login(&self, name: &NameKey) -> Option<Tick> {
+        self.get(name).and_then(|known| known.facts.successes[0].at.max(known.unsent_success).tick())
+    }
+
     /// Returns the time of the last good password's latest success.
     pub(super) fn last_good_at(&self, name: &NameKey) -> Option<Tick> {
         self.get(name)?.last_good()?.at.tick()

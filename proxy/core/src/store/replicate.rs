@@ -115,6 +115,13 @@ impl<W> BindCache<W> {
     ///
     /// The export may miss facts that arrive while it runs. The caller must receive those in another way.
     pub fn export(&self, cursor: u64, limit: usize, now: Tick) -> Export {
+        let mut export = self.export_with_blanks(cursor, limit, now);
+        export.facts.retain(|fact| !matches!(fact, Fact::Account(fact) if fact.event.kind.is_blank()));
+        export
+    }
+
+    /// Like [`Self::export`], with the failures that only this member may have.
+    pub(super) fn export_with_blanks(&self, cursor: u64, limit: usize, now: Tick) -> Export {
         let max_ttl = self.policy.load().max_ttl;
         let mut facts = Vec::with_capacity(limit.min(1 << 16));
         let flushed = self.shards.flushed_all();
@@ -209,7 +216,7 @@ impl<W> BindCache<W> {
             let records = self.records.read();
             let facts = (first..first.saturating_add(SLOTS_PER_LOCK)).flat_map(|slot| records.at(slot));
             let known = facts.filter(|fact| has_guess_limit || !fact.event.kind.is_of_guess_limit());
-            for fact in known.filter(|fact| selection.has_event(&fact.event)) {
+            for fact in known.filter(|fact| selection.has_event(&fact.event) && !fact.event.kind.is_blank()) {
                 each(tree::leaf_of_record(fact.record_key), tree::of_event(&fact), StoredFact::Account(&fact));
             }
         }

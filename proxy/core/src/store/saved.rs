@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::cache::BindCache;
 use super::fact::{Fact, FailureFact, NameFacts, Success};
+use super::key::{Digest, NameKey};
 use super::name_table::EXTRA_RETENTION;
 use super::record::{AccountEvent, AccountFact, EventKind, RecordKey};
 use super::replicate::Export;
@@ -35,10 +36,33 @@ pub struct Saved {
     pub by: Role,
 }
 
+/// A state file that has been read.
+#[derive(Clone, Debug)]
+pub struct SavedFile {
+    /// The times of the file, and its first facts.
+    pub saved: Saved,
+    /// The other facts. Each part is freed as soon as it is restored, so that the facts of a large site and the store
+    /// do not need their memory at the same time.
+    pub more: Vec<Vec<Fact>>,
+    /// The failures that a device was repeating. Their hits are not saved, so they would otherwise leave the disk.
+    pub repeated: Vec<(NameKey, Digest)>,
+}
+
+impl SavedFile {
+    pub fn facts(&self) -> impl Iterator<Item = &Fact> {
+        self.saved.facts.iter().chain(self.more.iter().flatten())
+    }
+
+    /// Compares the clock of the facts with that of this process, which shows `now` at `host_time`.
+    pub fn into_restorable(self, now: Tick, host_time: Tick) -> Restorable {
+        Restorable { ahead: difference(self.saved.clock_at(host_time), now), file: self }
+    }
+}
+
 /// Saved facts that wait to be restored.
 #[derive(Clone, Debug)]
 pub struct Restorable {
-    saved: Saved,
+    file: SavedFile,
     /// Milliseconds by which the clock of this process is ahead of the one that has stamped the facts.
     ahead: i64,
 }
@@ -58,9 +82,9 @@ impl Saved {
         self.at.after(host_time.since(self.host_time))
     }
 
-    /// Compares the clock of the facts with that of this process, which shows `now` at `host_time`.
+    /// See [`SavedFile::into_restorable`].
     pub fn into_restorable(self, now: Tick, host_time: Tick) -> Restorable {
-        Restorable { ahead: difference(self.clock_at(host_time), now), saved: self }
+        SavedFile { saved: self, more: Vec::new(), repeated: Vec::new() }.into_restorable(now, host_time)
     }
 }
 
@@ -72,7 +96,7 @@ impl Restorable {
 
     fn shift(&self, role: Role, latest_purge: Tick) -> Shift {
         let ahead = self.ahead;
-        if self.saved.by == Role::Single || role == Role::Single {
+        if self.file.saved.by == Role::Single || role == Role::Single {
             // No other member has stamped these facts or has copies of them, so each simply keeps its age.
             return Shift { purges: ahead, others: ahead, latest_purge };
         }
@@ -92,7 +116,7 @@ impl<W> BindCache<W> {
         let (began, _) = clocks();
         let mut cursor = Some(0);
         std::iter::from_fn(move || {
-            let Export { facts, next } = self.export(cursor?, FACTS_PER_PART, began);
+            let Export { facts, next } = self.export_with_blanks(cursor?, FACTS_PER_PART, began);
             cursor = next;
             // Read again, so that no fact is later than the file.
             let (at, host_time) = clocks();
@@ -109,36 +133,41 @@ impl<W> BindCache<W> {
         })
     }
 
-    /// Merges saved facts into the store of a process with this `role`. Returns those that were new to it.
+    /// Merges saved facts into the store of a process with this `role`. Returns how many were new to it.
     #[must_use = "a member must push the new facts to the others"]
-    pub fn restore(&self, restorable: Restorable, role: Role, now: Tick) -> Vec<Fact> {
+    pub fn restore(&self, restorable: Restorable, role: Role, now: Tick) -> usize {
         let (max_ttl, max_clock_skew) = {
             let policy = self.policy.load();
             (policy.max_ttl, policy.max_clock_skew)
         };
         let shift = restorable.shift(role, now.after(max_clock_skew));
-        let Saved { mut facts, at, host_time: _, by: _ } = restorable.saved;
-        if role == Role::Member && now.since(shift.tick(at)) >= max_ttl + EXTRA_RETENTION {
-            // The others may have flushed a name since, and forgotten that again. The TTLs have all ended, but a failure
-            // that is tied to a password version would be believed once more.
-            facts.retain(|fact| !matches!(fact, Fact::Failure(_)));
+        // The others may have flushed a name since, and forgotten that again. The TTLs have all ended, but a failure
+        // that is tied to a password version would be believed once more.
+        let is_too_old =
+            role == Role::Member && now.since(shift.tick(restorable.file.saved.at)) >= max_ttl + EXTRA_RETENTION;
+        let flushes = self.flushes_of_unknown_accounts(&restorable.file);
+        let mut new = flushes.iter().filter(|fact| self.merge(fact, now).changed).count();
+        let SavedFile { saved, more, repeated } = restorable.file;
+        for mut fact in [saved.facts].into_iter().chain(more).flatten() {
+            if is_too_old && matches!(fact, Fact::Failure(_)) {
+                continue;
+            }
+            shift.apply(&mut fact);
+            new += usize::from(self.merge(&fact, now).changed);
         }
-        facts.iter_mut().for_each(|fact| shift.apply(fact));
-        let mut new = self.flushes_of_unknown_accounts(&facts);
-        new.retain(|fact| self.merge(fact, now).changed);
-        facts.retain(|fact| self.merge(fact, now).changed);
-        // In place, because the facts of a large site take dozens of megabytes.
-        facts.splice(..0, new);
-        facts
+        for (name, digest) in repeated {
+            self.shards.lock(&name).entries.mark_repeated(&name, &digest);
+        }
+        new
     }
 
     /// Extends the purges of names to their accounts, where only the saved facts know that they belong together.
     ///
     /// The help desk flushes Alice at a new member, which has no record of her, and so purges just that name. Her failure
     /// would come back from the saved record, and under her other names.
-    fn flushes_of_unknown_accounts(&self, saved: &[Fact]) -> Vec<Fact> {
+    fn flushes_of_unknown_accounts(&self, file: &SavedFile) -> Vec<Fact> {
         let names = || {
-            saved.iter().filter_map(|fact| match fact {
+            file.facts().filter_map(|fact| match fact {
                 Fact::Account(AccountFact { record_key: account @ RecordKey::Account(_), event }) => {
                     Some((*account, event.kind.name()?))
                 }

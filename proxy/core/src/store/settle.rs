@@ -148,7 +148,8 @@ impl<W> BindCache<W> {
             Some(version) if is_distrusted => Some(for_ttl(version)),
             version => version,
         };
-        let wrong = NewFailure { verdict, short, is_distrusted, password_version, stamp, ttls };
+        let may_be_locked = retention == Retention::AsIfUnknown;
+        let wrong = NewFailure { verdict, short, is_distrusted, may_be_locked, password_version, stamp, ttls };
         let inherited = previous.map_or_else(FromPreviousKey::default, |(name, digest)| {
             self.shards.lock(&name).take_from_previous_key(&name, &digest, lease.sent_at, &wrong, now)
         });

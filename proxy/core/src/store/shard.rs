@@ -71,6 +71,8 @@ pub(super) struct NewFailure<'a> {
     pub(super) short: bool,
     /// Whether the server is distrusted, so that a password which fails for the first time gets a second try.
     pub(super) is_distrusted: bool,
+    /// See [`crate::account::decide::Retention::AsIfUnknown`].
+    pub(super) may_be_locked: bool,
     /// The account's password version, if the failure is valid for as long as that does not change.
     pub(super) password_version: Option<PasswordVersion>,
     pub(super) stamp: Stamp,
@@ -173,7 +175,7 @@ impl<W> Shard<W> {
         now: Tick,
     ) -> Vec<StoreEffect> {
         let Credential { name, digest, previous: _, legacy: _ } = lease.credential;
-        let &NewFailure { verdict, short, is_distrusted, password_version, stamp, ttls } = wrong;
+        let &NewFailure { verdict, short, is_distrusted, may_be_locked, password_version, stamp, ttls } = wrong;
         if inherited.late || self.names.is_late(&name, &digest, lease.sent_at) {
             return vec![StoreEffect::NotRecorded { name, reason: NotRecorded::Late }];
         }
@@ -185,7 +187,7 @@ impl<W> Shard<W> {
         if stored.is_some_and(|stored| stored.stamp >= stamp) {
             return vec![StoreEffect::NotRecorded { name, reason: NotRecorded::Late }];
         }
-        let last_good = inherited.last_good || self.names.is_last_good(&name, &digest);
+        let last_good = !may_be_locked && (inherited.last_good || self.names.is_last_good(&name, &digest));
         // With several servers, Alice may have just changed her password at another one, and this one does not know the
         // new password yet. So the first failure of a name that had a good password lately gets the short TTL.
         let may_be_new = ttls.servers == Servers::Several
@@ -196,7 +198,7 @@ impl<W> Shard<W> {
             _ if last_good => 0,
             Some(level) if short => level,
             Some(level) => level.saturating_add(1),
-            None if short || may_be_new || is_distrusted => 0,
+            None if short || may_be_new || is_distrusted || may_be_locked => 0,
             None => 1,
         };
         let ttl = if short { ttls.first_ttl } else { ttls.of_level(level) };
@@ -324,7 +326,7 @@ impl<W> Shard<W> {
         }
         self.entries.remove(name, digest);
         let had_good_password = self.names.had_good_password_within(name, wrong.ttls.ttl, now);
-        let last_good = self.names.is_last_good(name, digest);
+        let last_good = !wrong.may_be_locked && self.names.is_last_good(name, digest);
         if last_good {
             self.names.last_good_failed(name, sent_at);
         }

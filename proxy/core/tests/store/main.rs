@@ -17,4 +17,5 @@ mod rotation;
 mod threads;
 mod ttls;
 mod versions;
+mod without_secrets;
 mod world;

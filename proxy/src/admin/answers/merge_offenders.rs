@@ -79,7 +79,7 @@ impl Complete {
 #[serde(rename_all = "camelCase")]
 struct Pair {
     key: Hex,
-    /// Cut to [`MAX_NAME`] octets, with U+FFFD for octets that are not UTF-8. Earlier versions do not send it.
+    /// Cut to [`MAX_NAME`] octets, with U+FFFD for octets that are not UTF-8. `None` while the name is hidden.
     name: Option<String>,
     source: String,
     /// Releases up to 0.4.0 do not send it.
@@ -110,7 +110,7 @@ impl View {
         let Ranking { pairs, unlisted, truncated, most_left_out, forgotten_until: _ } = ranking;
         let pairs = pairs.iter().map(|offender| Pair {
             key: Hex(offender.key.0),
-            name: Some(String::from_utf8_lossy(&offender.name).into_owned()),
+            name: offender.shown_name().map(|name| String::from_utf8_lossy(name).into_owned()),
             source: offender.source.to_string(),
             application: offender.source.application(),
             listener: offender.listener.to_string(),
@@ -346,7 +346,7 @@ mod tests {
 
     fn send(sketch: &mut stats::Offenders, key: NameKey, name: &[u8], host: u32, now: u64) {
         let device = Device { key, name, source: source(host), listener: &Arc::from("ldap") };
-        sketch.record(&device, Failed::Here(PasswordCounter::default()), Tick(now));
+        sketch.record(&device, Failed::Here(PasswordCounter::default()), || false, Tick(now));
     }
 
     fn keys(octet: u8) -> Keys {
@@ -444,7 +444,7 @@ mod tests {
         let key = keys.name_keys(b"alice").current;
         let device = Device { key, name: b"alice", source: source(1), listener: &Arc::from("ldap") };
         let held_back = Failed::HeldBack(PasswordCounter::one(&bindproxy_core::store::Digest([7; 16])));
-        (0..3).for_each(|now| sketch.record(&device, held_back, Tick(now)));
+        (0..3).for_each(|now| sketch.record(&device, held_back, || false, Tick(now)));
         let told = |view: View| {
             let shown = whole(&[("other", view)], &keys).offenders.remove(0);
             (shown.suppressed, shown.held_back, shown.passwords, shown.only_held_back, shown.has_old_password())

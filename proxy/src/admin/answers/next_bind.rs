@@ -99,6 +99,7 @@ impl Api {
             purged_at: gate.cache().record_purged_at(basis.record_key, &basis.record),
             flushed_all_at: gate.cache().shards().flushed_all().tick(),
             last_login,
+            ttl: gate.cache().ttl(),
             now: gate.time().now(),
         })
     }

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use bindproxy_core::account::AccountId;
+use bindproxy_core::account::people::login_of;
 use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::stats::offenders::KEPT_FOR;
 use bindproxy_core::store::{NameKey, ShortHash};
@@ -123,10 +124,21 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
         names.contains(&key.short())
             || containing.as_ref().is_some_and(|part| folded(&String::from_utf8_lossy(name)).contains(part))
     };
-    let ranking = match containing {
-        None => gate.devices_of(&names),
-        Some(_) => gate.devices(|pair| is_wanted(&pair.key, &pair.name), usize::MAX),
+    // A hidden name is revealed only by a search for its whole login, which the user of the search already knows.
+    let is_spelled_out = |name: &[u8]| {
+        let name = String::from_utf8_lossy(name);
+        containing.as_ref().is_some_and(|part| folded(&name) == *part || folded(&login_of(&name)) == *part)
     };
+    let mut ranking = match containing {
+        None => gate.devices_of(&names),
+        Some(_) => gate.devices(
+            |pair| is_wanted(&pair.key, pair.shown_name().unwrap_or_default()) || is_spelled_out(&pair.name),
+            usize::MAX,
+        ),
+    };
+    for pair in &mut ranking.pairs {
+        pair.is_name_hidden = pair.is_name_hidden && !is_spelled_out(&pair.name);
+    }
     let forgotten = ranking.pairs.iter().filter_map(|pair| pair.forgotten_until).chain(ranking.forgotten_until);
     let extent = gate.extent();
     let mut complete = Complete {

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bindproxy_config::secret::{AdminToken, DirectoryLogin, HashKey};
-use bindproxy_config::{ClientTls, Config, RelayTlsMode, Report, UpstreamTlsMode, named_files};
+use bindproxy_config::{ClientTls, Config, RelayTlsMode, Report, SyslogTlsMode, UpstreamTlsMode, named_files};
 
 pub use self::certificates::{CertificateExpiry, CertificateRole, Pin, Remote};
 use self::secrets::Secrets;
@@ -100,7 +100,7 @@ pub(super) fn load(config: &Config, surroundings: &Surroundings, report: &mut Re
     }
     let syslog = config.audit.as_ref().and_then(|audit| audit.output.syslog.as_ref());
     let syslog_tls = syslog
-        .filter(|syslog| syslog.tls.mode != RelayTlsMode::Disabled)
+        .filter(|syslog| syslog.tls.mode != SyslogTlsMode::Disabled)
         .and_then(|syslog| {
             loading.client("audit.output.syslog", &Remote::Syslog { host: syslog.host.clone() }, &syslog.tls)
         })
@@ -145,8 +145,9 @@ pub(super) fn system_store(config: &Config) -> Vec<PathBuf> {
     }
     let mut upstreams = config.upstreams.iter().map(|upstream| &upstream.tls);
     let syslog = config.audit.as_ref().and_then(|audit| audit.output.syslog.as_ref()).map(|syslog| &syslog.tls);
-    let mut others = config.relays.iter().flat_map(|relay| &relay.targets).map(|target| &target.tls).chain(syslog);
+    let mut others = config.relays.iter().flat_map(|relay| &relay.targets).map(|target| &target.tls);
     let is_used = upstreams.any(|tls| tls.mode != UpstreamTlsMode::Disabled && names_no_trust(tls))
-        || others.any(|tls| tls.mode != RelayTlsMode::Disabled && names_no_trust(tls));
+        || others.any(|tls| tls.mode != RelayTlsMode::Disabled && names_no_trust(tls))
+        || syslog.is_some_and(|tls| tls.mode != SyslogTlsMode::Disabled && names_no_trust(tls));
     if is_used { tls::system_store_files() } else { Vec::new() }
 }

@@ -101,7 +101,8 @@ impl Gate {
             days.lock().record(Day::of_unix(self.failure_stats.unix(now)), failed);
         }
         let now = self.time.of(now);
-        self.failure_stats.devices[table_of(device.key.short())].lock().record(device, failed, now);
+        let has_no_account = || self.accounts.has_no_account(&self.cache, &device.key, now);
+        self.failure_stats.devices[table_of(device.key.short())].lock().record(device, failed, has_no_account, now);
         self.count_towards_lockout(&device.key, failed, now);
     }
 

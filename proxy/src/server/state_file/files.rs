@@ -46,8 +46,8 @@ pub(super) fn set_aside_before(path: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// Renames a file that was set aside and whose facts are in the state file now, so that no later start brings back what
-/// has been flushed since. It is not removed, because it may have records that only a later version reads.
-pub(super) fn retire(path: &Path, aside: &Path) -> io::Result<()> {
-    fs::rename(aside, path.with_added_extension("restored"))
+/// Returns the name under which earlier releases kept a file that was set aside and then restored. It has hashes of
+/// known-good passwords.
+pub(super) fn restored_copy(path: &Path) -> PathBuf {
+    path.with_added_extension("restored")
 }

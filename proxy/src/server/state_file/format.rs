@@ -10,7 +10,7 @@ use std::io::{self, Write};
 use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, Tag, UnboundKey};
 use bindproxy_core::cluster::message::Message;
 use bindproxy_core::cluster::wire::{self, DecodeError, EncodeError, LENGTH_FIELD_BYTES, MAX_PUSH_BYTES};
-use bindproxy_core::store::{Fact, HashKey, Keys, LdapVersion, Role, Saved};
+use bindproxy_core::store::{Fact, HashKey, Keys, LdapVersion, Role, Saved, SavedFile};
 use bindproxy_core::time::Tick;
 use bindproxy_status::UnreadReason;
 use thiserror::Error;
@@ -33,6 +33,10 @@ const SAMPLE: [u8; 2] = [0xFF, 0];
 const HOST_CLOCK: [u8; 2] = [0xFE, 0];
 /// Kind and flags of the frame with a single proxy's counts by day, as JSON. The releases up to 0.5.0 skip it.
 const COUNTS: [u8; 2] = [0xFD, 0];
+/// Kind and flags of the empty frame in a file without secrets, whose failures were all repeated by a device.
+const WITHOUT_SECRETS: [u8; 2] = [0xFC, 0];
+/// The facts in one part of a file that is read. Its buffer is large enough for glibc to give it back when it is freed.
+const FACTS_PER_PART: usize = 32_768;
 /// If the host's clock was set back by more than this, nothing tells the age of the file.
 const CLOCK_SET_BACK: std::time::Duration = std::time::Duration::from_secs(60);
 
@@ -80,15 +84,31 @@ pub enum SealError {
     Io(#[from] io::Error),
 }
 
+/// Which facts a file has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Extent {
+    Complete,
+    /// Those that [`bindproxy_core::store::BindCache::without_secrets`] keeps.
+    WithoutSecrets,
+}
+
+pub(super) struct Contents {
+    pub(super) file: SavedFile,
+    pub(super) counts: Option<SavedCounts>,
+    pub(super) extent: Extent,
+    pub(super) nonce: [u8; NONCE_LEN],
+}
+
 /// Returns the contents of a file with these facts.
 pub fn seal(saved: &Saved, key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Result<Vec<u8>, SealError> {
     let mut file = Vec::new();
-    write([saved], || None, key, nonce, &mut file).map(|()| file)
+    write([saved], Extent::Complete, || None, key, nonce, &mut file).map(|()| file)
 }
 
 /// Writes a file part by part. It gets the times of the last part.
 pub(super) fn write(
     parts: impl IntoIterator<Item = impl Borrow<Saved>>,
+    extent: Extent,
     counts: impl FnOnce() -> Option<SavedCounts>,
     key: &[u8; 32],
     nonce: [u8; NONCE_LEN],
@@ -103,7 +123,8 @@ pub(super) fn write(
         host_clock = Some([&HOST_CLOCK[..], &host_time.0.to_le_bytes(), &[u8::from(*by == Role::Member)]].concat());
     }
     let counts = counts().and_then(|counts| serde_json::to_vec(&counts).ok()).map(|json| [&COUNTS[..], &json].concat());
-    for frame in [host_clock, counts, Some(sample(key))].into_iter().flatten() {
+    let mark = (extent == Extent::WithoutSecrets).then(|| WITHOUT_SECRETS.to_vec());
+    for frame in [host_clock, counts, mark, Some(sample(key))].into_iter().flatten() {
         out.write(&u32::try_from(frame.len()).map_err(|_| EncodeError::TooLong)?.to_le_bytes())?;
         out.write(&frame)?;
     }
@@ -127,35 +148,57 @@ fn write_facts(mut rest: &[Fact], at: Tick, out: &mut Encrypting<impl Write>) ->
 
 /// Reads the contents of a file that was written with one of these keys.
 pub fn open(contents: &[u8], keys: &[&[u8; 32]], host_time: Tick) -> Result<Saved, Unreadable> {
-    open_with_counts(contents, keys, host_time).map(|(saved, _)| saved)
+    read(contents, keys, host_time).map(|contents| joined(contents.file))
 }
 
-pub(super) fn open_with_counts(
-    contents: &[u8],
-    keys: &[&[u8; 32]],
-    host_time: Tick,
-) -> Result<(Saved, Option<SavedCounts>), Unreadable> {
+/// Returns the nonce of a file, which needs no key.
+pub(super) fn nonce_of(mut file: impl io::Read) -> io::Result<[u8; NONCE_LEN]> {
+    let mut nonce = [0; NONCE_LEN];
+    file.read_exact(&mut [0; HEADER.len()])?;
+    file.read_exact(&mut nonce).map(|()| nonce)
+}
+
+fn joined(SavedFile { mut saved, more, repeated: _ }: SavedFile) -> Saved {
+    saved.facts.extend(more.into_iter().flatten());
+    saved
+}
+
+/// Like [`open`]. It frees `sealed_file` before it decodes the facts.
+pub(super) fn read(sealed_file: impl AsRef<[u8]>, keys: &[&[u8; 32]], host_time: Tick) -> Result<Contents, Unreadable> {
+    let contents = sealed_file.as_ref();
     let rest = contents.strip_prefix(HEADER).ok_or_else(|| other_header(contents))?;
     let (nonce, sealed) = rest.split_first_chunk::<NONCE_LEN>().ok_or(Unreadable::Truncated)?;
     let Some((key, plain)) = keys.iter().find_map(|key| Some((key, decrypt(sealed, key, *nonce)?))) else {
         return Err(keys.iter().find_map(|key| damage(sealed, key, *nonce)).unwrap_or(Unreadable::OtherKey));
     };
-    Ok((facts_in(&plain, key, host_time)?, counts_in(&plain)))
+    let nonce = *nonce;
+    drop(sealed_file);
+    Ok(Contents {
+        file: parts_in(&plain, key, host_time)?,
+        counts: frame_of(COUNTS, &plain).and_then(|json| serde_json::from_slice(json).ok()),
+        extent: frame_of(WITHOUT_SECRETS, &plain).map_or(Extent::Complete, |_| Extent::WithoutSecrets),
+        nonce,
+    })
 }
 
-fn counts_in(mut frames: &[u8]) -> Option<SavedCounts> {
+/// Returns the body of the first frame of this kind.
+fn frame_of(kind: [u8; 2], mut frames: &[u8]) -> Option<&[u8]> {
     loop {
         let (frame, more) = frames.split_at_checked(wire::frame_length(frames).ok()??)?;
-        if let Some(json) = frame[LENGTH_FIELD_BYTES..].strip_prefix(&COUNTS) {
-            return serde_json::from_slice(json).ok();
+        if let Some(body) = frame[LENGTH_FIELD_BYTES..].strip_prefix(&kind) {
+            return Some(body);
         }
         frames = more;
     }
 }
 
 /// Reads the decrypted part of a file.
-pub fn facts_in(mut frames: &[u8], key: &[u8; 32], host_time: Tick) -> Result<Saved, Unreadable> {
-    let mut all = Vec::new();
+pub fn facts_in(frames: &[u8], key: &[u8; 32], host_time: Tick) -> Result<Saved, Unreadable> {
+    parts_in(frames, key, host_time).map(joined)
+}
+
+fn parts_in(mut frames: &[u8], key: &[u8; 32], host_time: Tick) -> Result<SavedFile, Unreadable> {
+    let mut parts: Vec<Vec<Fact>> = Vec::new();
     let mut at = Tick::default();
     let mut host_clock = None;
     while let Some(length) = wire::frame_length(frames)? {
@@ -170,14 +213,21 @@ pub fn facts_in(mut frames: &[u8], key: &[u8; 32], host_time: Tick) -> Result<Sa
         }
         if let Message::Facts { sent, facts } = wire::decode(frame)? {
             at = at.max(sent);
-            all.extend(facts);
+            match parts.last_mut() {
+                Some(part) if part.capacity() - part.len() >= facts.len() => part.extend(facts),
+                Some(_) if frames.len() > MAX_PUSH_BYTES => {
+                    parts.push_mut(Vec::with_capacity(FACTS_PER_PART)).extend(facts);
+                }
+                Some(_) | None => parts.push(facts),
+            }
         }
     }
     let (written, by) = host_clock.unwrap_or((at, Role::Single));
     if written > host_time.after(CLOCK_SET_BACK) {
         return Err(Unreadable::FromTheFuture);
     }
-    Ok(Saved { facts: all, at, host_time: written, by })
+    let saved = Saved { facts: Vec::new(), at, host_time: written, by };
+    Ok(SavedFile { saved, more: parts, repeated: Vec::new() })
 }
 
 fn read_host_clock(body: &[u8]) -> Option<(Tick, Role)> {

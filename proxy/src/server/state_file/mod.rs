@@ -1,5 +1,7 @@
 //! Keeps the negative cache across a restart, in a file that is encrypted with the hashing key.
 //!
+//! The file on the disk has no hash of a known-good password. The complete state is in a copy in memory.
+//!
 //! A single proxy restores the file at once, and keeps its counts by day in it too. A member hands it to its node,
 //! which restores it when it joins.
 
@@ -7,14 +9,16 @@ mod backoff;
 mod encrypt;
 mod files;
 pub mod format;
+mod memory_copy;
 
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use bindproxy_core::store::{Restorable, Role, Saved};
+use bindproxy_core::store::{Fact, Restorable, Role, SavedFile};
 use bindproxy_status::{StateFileReport, UnreadFile, UnreadReason};
 use parking_lot::Mutex;
 use rand::RngExt;
@@ -22,7 +26,8 @@ use thiserror::Error;
 use tokio::time::Instant;
 
 use self::backoff::Backoff;
-use self::format::{SealError, Unreadable};
+use self::format::{Contents, Extent, SealError, Unreadable};
+use self::memory_copy::MemoryFolder;
 use crate::config::{Cache, HashKey};
 use crate::gate::{Gate, SavedCounts, Urgency};
 use crate::status::Status;
@@ -69,7 +74,9 @@ struct TakenOver {
     /// Files that were set aside once, and could be read now.
     restored: Vec<PathBuf>,
     /// The contents of the files that were read, until they are restored. That of `path` comes first.
-    saved: Vec<Saved>,
+    saved: Vec<SavedFile>,
+    /// True while the copy in memory cannot be written, which has been logged.
+    lacks_copy: bool,
     counts: Option<SavedCounts>,
     unread: Vec<UnreadFile>,
 }
@@ -96,7 +103,7 @@ impl StateFile {
         let saved = file.taken_over.lock().as_mut().map(|taken| std::mem::take(&mut taken.saved)).unwrap_or_default();
         let time = file.gate.time();
         if let Some(last_run) = saved.first() {
-            time.set(last_run.first_time_of_member(time.host_time()));
+            time.set(last_run.saved.first_time_of_member(time.host_time()));
         }
         let saved = saved.into_iter().map(|saved| saved.into_restorable(time.now(), time.host_time())).collect();
         (file, saved)
@@ -184,13 +191,16 @@ impl StateFile {
     fn update(&self, cache: &Cache, least: Urgency) -> Option<Urgency> {
         let mut taken_over = self.taken_over.lock();
         let (Some(path), Some(key_file)) = (&cache.state_file, &cache.key_file) else {
-            *taken_over = None;
+            Self::release(&mut taken_over);
             self.gate.metrics().state_file_failing(false);
             self.status.set_state_file(None);
             return None;
         };
         if taken_over.as_ref().is_some_and(|taken| taken.path != *path) {
-            *taken_over = None;
+            Self::release(&mut taken_over);
+            self.gate.mark_dirty();
+        }
+        if self.gate.cache().take_new_repeats() {
             self.gate.mark_dirty();
         }
         let mut urgency = None;
@@ -224,6 +234,13 @@ impl StateFile {
         urgency
     }
 
+    /// Gives up a path that is no longer configured.
+    fn release(taken_over: &mut Option<TakenOver>) {
+        if let Some(Ok(folder)) = taken_over.take().map(|taken| MemoryFolder::of(&taken.path)) {
+            folder.discard_except(&[]);
+        }
+    }
+
     /// Reads the file at `path`, and those that were set aside before and can be read now.
     fn take_over(&self, path: &Path, key_file: &Path, previous: Option<&Path>) -> Result<TakenOver, WriteError> {
         let keys = [Some(key_file), previous].into_iter().flatten().map(read_key).collect::<Result<Vec<_>, _>>()?;
@@ -232,20 +249,27 @@ impl StateFile {
             path: path.to_owned(),
             restored: Vec::new(),
             saved: Vec::new(),
+            lacks_copy: false,
             counts: None,
             unread: Vec::new(),
         };
         let earlier = files::set_aside_before(path);
-        if previous.is_some() {
-            // The file may be sealed with that key, which is about to be removed.
+        // The file may be sealed with the previous key, which is about to be removed.
+        if previous.is_some() || files::restored_copy(path).exists() {
             self.gate.mark_dirty();
         }
+        let memory = MemoryFolder::of(path).ok();
         match self.read(path, &keys) {
-            Ok((saved, counts)) => {
-                taken.saved.push(saved);
-                taken.counts = counts;
+            Ok(mut contents) => {
+                if contents.extent == Extent::Complete {
+                    self.gate.mark_dirty();
+                }
+                taken.counts = contents.counts.take();
+                taken.saved.push(self.completed(contents, memory.as_ref(), &keys));
             }
-            Err(ReadError::Io(error)) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(ReadError::Io(error)) if error.kind() == io::ErrorKind::NotFound => {
+                memory.as_ref().inspect(|folder| folder.discard_except(&earlier));
+            }
             Err(error) => {
                 let aside = files::set_aside(path).map_err(WriteError::InTheWay)?;
                 let (file, kept_as) = (path.display(), aside.display());
@@ -260,8 +284,8 @@ impl StateFile {
         }
         for aside in earlier {
             match self.read(&aside, &keys) {
-                Ok((saved, _)) => {
-                    taken.saved.push(saved);
+                Ok(contents) => {
+                    taken.saved.push(self.completed(contents, memory.as_ref(), &keys));
                     taken.restored.push(aside);
                     self.gate.mark_dirty();
                 }
@@ -275,28 +299,69 @@ impl StateFile {
         self.role == Role::Member && self.gate.cluster().is_none_or(|cluster| cluster.has_joined().is_none())
     }
 
-    fn read(&self, file: &Path, keys: &[&[u8; 32]]) -> Result<(Saved, Option<SavedCounts>), ReadError> {
-        let (saved, counts) = format::open_with_counts(&std::fs::read(file)?, keys, self.gate.time().host_time())?;
-        tracing::info!(file = %file.display(), facts = saved.facts.len(), "cache.stateFile was read");
-        Ok((saved, counts))
+    fn read(&self, file: &Path, keys: &[&[u8; 32]]) -> Result<Contents, ReadError> {
+        let contents = format::read(std::fs::read(file)?, keys, self.gate.time().host_time())?;
+        tracing::info!(file = %file.display(), facts = contents.file.facts().count(), "cache.stateFile was read");
+        Ok(contents)
     }
 
-    fn restore(&self, saved: Saved) {
+    /// Returns the facts of the file's copy in memory if it has one, and else its own.
+    fn completed(&self, contents: Contents, memory: Option<&MemoryFolder>, keys: &[&[u8; 32]]) -> SavedFile {
+        let Contents { file, counts: _, extent, nonce } = contents;
+        if extent == Extent::Complete {
+            return file;
+        }
+        let repeated = file.facts().filter_map(|fact| match fact {
+            Fact::Failure(failure) => Some((failure.name, failure.digest)),
+            Fact::Name(_) | Fact::FlushedAll(_) | Fact::Account(_) => None,
+        });
+        let repeated = repeated.collect();
+        let copy = memory.and_then(|folder| self.read(&folder.copy_for(&nonce), keys).ok());
+        SavedFile { repeated, ..copy.map_or(file, |copy| copy.file) }
+    }
+
+    fn restore(&self, saved: SavedFile) {
         let (cache, time) = (self.gate.cache(), self.gate.time());
         let now = time.now();
-        let facts = cache.restore(saved.into_restorable(now, time.host_time()), self.role, now).len();
+        let facts = cache.restore(saved.into_restorable(now, time.host_time()), self.role, now);
         cache.resume_suspicion(now);
         tracing::info!(facts, entries = cache.stats().live, "cached failures restored");
     }
 
     fn write(&self, taken: &mut TakenOver, key_file: &Path, is_final: bool) -> Result<(), WriteError> {
         let (key, time) = (read_key(key_file)?, self.gate.time());
-        let parts = self.gate.cache().save_in_parts(self.role, || (time.now(), time.host_time()));
+        let (cache, nonce) = (self.gate.cache(), rand::rng().random::<[u8; 12]>());
+        let parts = || cache.save_in_parts(self.role, || (time.now(), time.host_time()));
+        // The copy comes first, so that a crash between the two writes leaves the previous pair.
+        let memory = MemoryFolder::of(&taken.path);
+        let copy = memory.as_ref().map_err(ToString::to_string).and_then(|folder| {
+            let copy = folder.copy_for(&nonce);
+            let fill = |file: &File| {
+                format::write(parts(), Extent::Complete, || None, key.expose(), rand::rng().random(), file)
+            };
+            files::replace(&copy, fill).map(|()| copy).map_err(|error| error.to_string())
+        });
+        if let Some(error) = copy.as_ref().err().filter(|_| !taken.lacks_copy) {
+            tracing::warn!(
+                error,
+                "cannot keep a copy of cache.stateFile in /dev/shm; a restart will lose the known-good passwords"
+            );
+        }
+        taken.lacks_copy = copy.is_err();
         let counts = || (self.role == Role::Single).then(|| self.gate.save_counts(is_final));
-        files::replace(&taken.path, |file| format::write(parts, counts, key.expose(), rand::rng().random(), file))?;
-        for aside in taken.restored.drain(..) {
-            if let Err(error) = files::retire(&taken.path, &aside) {
-                tracing::warn!(file = %aside.display(), %error, "cannot rename a state file that was restored; remove it");
+        let reduced = parts().map(|part| cache.without_secrets(part));
+        let fill = |file: &File| format::write(reduced, Extent::WithoutSecrets, counts, key.expose(), nonce, file);
+        files::replace(&taken.path, fill).inspect_err(|_| drop(copy.as_ref().map(std::fs::remove_file)))?;
+        if let Ok(folder) = memory {
+            // A file that was set aside may be read again, with the right key.
+            let unread = taken.unread.iter().map(|file| PathBuf::from(&file.kept_as));
+            folder.discard_except(&unread.chain([taken.path.clone()]).collect::<Vec<_>>());
+        }
+        // A later start would otherwise bring back what has been flushed since.
+        for restored in taken.restored.drain(..).chain([files::restored_copy(&taken.path)]) {
+            if let Some(error) = std::fs::remove_file(&restored).err().filter(|it| it.kind() != io::ErrorKind::NotFound)
+            {
+                tracing::warn!(file = %restored.display(), %error, "cannot delete a state file that was restored; remove it");
             }
         }
         Ok(())

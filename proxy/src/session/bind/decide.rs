@@ -12,6 +12,7 @@ use bindproxy_core::decision::login_queue::AcceptedLogin;
 use bindproxy_core::decision::step::{
     BindOutcome, FlowError, LOGIN_SLOT_TIMEOUT, RefusalReason, SlotResult, Step, StepResult,
 };
+use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::stats::{Failed, PasswordCounter};
 use bindproxy_core::store::{Outcome, ProvisionalFailure, Verdict};
 use bindproxy_core::time::ProcessTick;
@@ -43,6 +44,8 @@ pub(super) struct FlowDriver<'e, 'a> {
     unanswered: Option<Unanswered>,
     /// Set if the directory has refused the password without showing that it has the account.
     provisional: Option<ProvisionalFailure>,
+    /// True if the directory's answer says that the account is locked or disabled.
+    is_barred: bool,
 }
 
 impl<'e, 'a> FlowDriver<'e, 'a> {
@@ -56,6 +59,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             answer: None,
             unanswered: None,
             provisional: None,
+            is_barred: false,
         }
     }
 
@@ -153,13 +157,14 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
     /// is slow. Only the next attempt for the account has to wait for the read.
     ///
     /// That attempt cannot wait if the name's account is not known yet. A client that tries another of the account's
-    /// names would overtake the read, and its old password would fail a second time.
+    /// names would overtake the read, and its old password would fail a second time. A name without an account is
+    /// answered early too, so that it takes as long.
     async fn send_refusal_early(&mut self) {
         let Some((answer, _)) = &mut self.answer else { return };
         let (gate, name) = (&self.exchange.session.worker.shared.gate, self.attempt.flow.credential().name);
         if answer.refused_at.as_ref().is_some_and(|(_, address)| address.distance.has_slow_logins())
             && answer.account != Account::InDoubt
-            && gate.record_key_without_read(name).account().is_some()
+            && (gate.record_key_without_read(name).account().is_some() || self.attempt.flow.has_no_account())
         {
             let client = &mut self.exchange.session.client;
             client.queue().extend_from_slice(&std::mem::take(&mut answer.message));
@@ -175,6 +180,8 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         if let Some(slot) = self.slot.as_ref().filter(|_| answer.refused_at.is_some()) {
             slot.refused(self.exchange.session.worker.now());
         }
+        let rejection = answer.verdict.as_ref().filter(|_| answer.refused_at.is_some());
+        self.is_barred = matches!(rejection.and_then(obstacle_in), Some(Obstacle::Locked | Obstacle::Disabled));
         self.answer.insert((answer, self.attempt.step_began)).0.take_outcome()
     }
 
@@ -233,7 +240,9 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         }
         let (worker, request) = (&self.exchange.session.worker, self.exchange.request);
         let cache = worker.shared.gate.cache();
-        if cache.shards().was_right(self.attempt.flow.credential()) {
+        // A new connection would slow the next guess down, and so reveal that this one was correct.
+        let is_hidden = self.attempt.flow.hides_correct_password() || self.is_barred;
+        if !is_hidden && cache.shards().was_right(self.attempt.flow.credential()) {
             worker.pool.routing.report_good_password_refused(target, address, request, cache.distrusts(&target.name));
             // Behind a load balancer, this connection may lead to an empty machine that no new one would reach.
             if let Some(mut attached) = self.exchange.session.link.traffic() {

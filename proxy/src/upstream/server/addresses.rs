@@ -75,6 +75,12 @@ struct Known {
 }
 
 impl Address {
+    /// Returns true for a loopback address or a unix socket.
+    #[inline]
+    pub fn is_local(&self) -> bool {
+        self.socket.is_none_or(|socket| socket.ip().to_canonical().is_loopback())
+    }
+
     fn new(socket: Option<SocketAddr>) -> Arc<Self> {
         Arc::new(Self {
             socket,
@@ -222,6 +228,10 @@ impl Address {
 }
 
 impl Addresses {
+    pub fn has_local(&self) -> bool {
+        self.0.lock().listed.iter().any(|address| address.is_local())
+    }
+
     /// Takes the result of a lookup, and returns its addresses, the best first.
     pub fn in_order(&self, found: &[Option<SocketAddr>]) -> Vec<Arc<Address>> {
         let Known { listed, former, is_name_gone, preferred } = &mut *self.0.lock();

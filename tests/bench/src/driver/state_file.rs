@@ -1,10 +1,18 @@
-//! The memory that a state file costs, after 40,000 accounts have logged in with soft lockout.
+//! The memory that a state file costs, after 40,000 accounts have logged in with soft lockout, and with a full cache.
 
+use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 use std::{fs, slice};
 
 use anyhow::Result;
+use bindproxy::clock::Clock;
+use bindproxy::server::state_file::format;
+use bindproxy_core::store::{
+    Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, Origin, Role, Saved, Stamp, Verdict,
+};
+use bindproxy_core::time::Tick;
+use bindproxy_testkit::cluster::Cluster;
 
 use super::figure::{Figure, Target, number};
 use super::metrics::wait_until_ready;
@@ -15,6 +23,8 @@ use super::yard::Yard;
 use crate::process;
 
 const ACCOUNTS: usize = 40_000;
+/// The default of `cache.maxEntries`.
+const FAILURES: usize = 1_000_000;
 /// Longer than the pause between two writes of a file of this size.
 const WRITE_TIME: Duration = Duration::from_secs(8);
 
@@ -59,8 +69,45 @@ impl Bench {
                 seen,
             ));
         }
+        self.full_state_file(&yard, Behind { address: slapd.address, tls: false })
+    }
+
+    /// The member has a peer without a file, which it must send all failures.
+    fn full_state_file(&mut self, yard: &Yard, behind: Behind) -> Result<()> {
+        let cluster = Cluster::new(&yard.file("cluster"), "bench/cluster", 2);
+        let (member, file) = (cluster.member(0), yard.file("full"));
+        let key = fs::read(&member.hash_key_file)?;
+        let contents = file_with_failures(key.as_slice().try_into()?)?;
+        let saving = format!("stateFile: {file:?}");
+        let standalone = format!("cache: {{keyFile: {:?}, {saving}}}", member.hash_key_file);
+        let _peer = systems::bindproxy_with(yard, "peer", false, behind, &cluster.member(1).sections(""))?;
+        for (role, sections) in [("standalone", standalone), ("member", member.sections(&saving))] {
+            fs::write(&file, &contents)?;
+            let proxy = systems::bindproxy_with(yard, "bindproxy", false, behind, &sections)?;
+            wait_until_ready(slice::from_ref(&proxy))?;
+            sleep(WRITE_TIME);
+            let Memory { resident, peak } = Memory::of(proxy);
+            let what = format!("peak RSS while reading a million failures / RSS afterward, {role}");
+            let seen = format!("{} / {} MB", number(peak), number(resident));
+            self.figures.push(Figure::single("state file", &what, Target::AtMost(1.7), peak / resident, seen));
+        }
         Ok(())
     }
+}
+
+fn file_with_failures(key: &[u8; 32]) -> Result<Vec<u8>> {
+    let keys = Keys::new(&HashKey::from_bytes(*key), None, true);
+    let now = Tick(0).after(Clock::start().since_1970());
+    let verdict = Arc::new(Verdict::invalid_credentials());
+    let failure = |number: usize| {
+        let Credential { name, digest, .. } =
+            keys.credential(LdapVersion::V3, format!("uid={number}").as_bytes(), b"old");
+        let (stamp, expires) = (Stamp::new(now, Origin::default()), now.after(Duration::from_secs(3_600)));
+        let verdict = Arc::clone(&verdict);
+        Fact::Failure(FailureFact { name, digest, stamp, expires, level: 1, password_version: None, verdict })
+    };
+    let saved = Saved { facts: (0..FAILURES).map(failure).collect(), at: now, host_time: now, by: Role::Single };
+    Ok(format::seal(&saved, key, [0; 12])?)
 }
 
 /// Megabytes.

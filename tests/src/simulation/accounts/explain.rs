@@ -147,6 +147,7 @@ impl World {
             last_login: self.failures_at(member, account, Coverage::Nameless).last_login,
             purged_at: cache.record_purged_at(RecordKey::Account(state.account), &record),
             flushed_all_at: cache.shards().flushed_all().tick(),
+            ttl: cache.ttl(),
             now: self.now(),
         })
     }

@@ -65,7 +65,9 @@ impl World {
         let succeeded = self.succeeded.borrow().get(&(name, password)).copied();
         let is_in_flight = succeeded.is_some_and(|at| now.since(at) < Duration::from_secs(1) + MARGIN);
         let knows_account = if read == LastRead::Skipped { !self.plan.reads_fail } else { read != LastRead::Failed };
-        if knows_account && !is_in_flight {
+        // During a lockout, every password is sent, and the directory counts none.
+        let is_locked = self.servers.borrow()[server].is_locked(name.account, now);
+        if knows_account && !is_in_flight && !is_locked {
             self.must_be_new(server, login);
         }
         let earlier_count = self.count_of_oldest_read(server, name.account, now);
@@ -154,6 +156,7 @@ impl World {
             self.failed_since_login.borrow_mut().remove(&(account, login.password));
             self.succeeded.borrow_mut().insert((login.name, login.password), now);
             self.were_right.borrow_mut().insert((account, login.password));
+            self.last_login.borrow_mut().insert(account, login.password);
             let mut let_in = self.let_in.borrow_mut();
             if let_in.get(&account).is_none_or(|&(last, ..)| last != login.password) {
                 let_in.insert(account, (login.password, now, server));
@@ -187,19 +190,36 @@ impl World {
             Retention::ForTtl(_) if check == Check::Locked => effects.iter().find_map(ttl_of).unwrap_or_default(),
             Retention::Nothing | Retention::ForTtl(_) => Duration::ZERO,
             Retention::Briefly => TTLS.first_ttl,
-            Retention::UntilChange(_) | Retention::PlainTtl => TTLS.max_ttl,
+            Retention::UntilChange(_) | Retention::PlainTtl | Retention::AsIfUnknown => TTLS.max_ttl,
         };
         // The earlier failure may stay in place, under this name or the other one.
         let refused_until = now.after(lasts).max(earlier.map_or(now, |tried| tried.refused_until));
-        tried
-            .insert((account, login.password), Tried { server, checked_at, at: now, number, retention, refused_until });
+        let was_retry = earlier.is_some_and(|earlier| self.must_not_be_repeated(earlier, server, account));
+        let awaits_retry = !was_retry && !self.has_last_login(login);
+        let attempt = Tried { server, checked_at, at: now, number, retention, refused_until, awaits_retry };
+        tried.insert((account, login.password), attempt);
     }
 
     /// Checks that a wrong password reaches a server only once, under all names together, until the account changes
-    /// there.
+    /// there. One that has never succeeded gets one retry after its TTL.
     fn must_be_new(&self, server: usize, login: Login) {
         let account = login.name.account;
         let Some(tried) = self.tried.borrow().get(&(account, login.password)).copied() else { return };
+        let is_retry = tried.awaits_retry && self.now().after(MARGIN) >= tried.at.after(TTLS.ttl);
+        if !is_retry && self.must_not_be_repeated(&tried, server, account) {
+            let history = self.history(server, account);
+            self.violated(account, format!("server {server} gets {login} again, after {tried:?}: {history:?}"));
+        }
+    }
+
+    /// Returns true if the members must know that this password has succeeded. They keep the last two, and may have lost
+    /// one that logged in during a partition or without a read.
+    fn has_last_login(&self, login: Login) -> bool {
+        let last = self.last_login.borrow().get(&login.name.account).copied();
+        last == Some(login.password) && !self.plan.reads_fail && !self.was_parted_since(Tick(0))
+    }
+
+    fn must_not_be_repeated(&self, tried: &Tried, server: usize, account: usize) -> bool {
         let history = self.history(server, account);
         // After two changes within one second, the members may have found out that this version hides a change. The
         // manual gives a failure its TTL "where changes do not show".
@@ -211,9 +231,7 @@ impl World {
             // Later guesses may have evicted the failure at members that never had to refuse this password.
             && self.failures.borrow().get(&account).is_some_and(|&failures| failures < tried.number + KEPT)
             && self.flushed.borrow().get(&account).is_none_or(|at| at.after(MARGIN) < tried.at);
-        if is_known && history.changed < tried.at && !self.was_parted_since(tried.at) {
-            self.violated(account, format!("server {server} gets {login} again, after {tried:?}: {history:?}"));
-        }
+        is_known && history.changed < tried.at && !self.was_parted_since(tried.at)
     }
 
     /// Checks that a right password is refused only for as long as no member can know that it is right.

@@ -72,6 +72,8 @@ pub(super) struct Tried {
     pub(super) retention: Retention,
     /// The members may refuse the password until then, although it has become right.
     pub(super) refused_until: Tick,
+    /// True if the password has never succeeded, and has not had its one retry after the TTL.
+    pub(super) awaits_retry: bool,
 }
 
 /// What the checks need to know about an account at one server.
@@ -117,6 +119,8 @@ pub(super) struct World {
     pub(super) flushed: RefCell<HashMap<usize, Tick>>,
     /// The passwords with which an account has logged in through a member.
     pub(super) were_right: RefCell<HashSet<(usize, u32)>>,
+    /// The password of each account's last login, also if it has failed since.
+    pub(super) last_login: RefCell<HashMap<usize, u32>>,
     pub(super) were_wrong: RefCell<HashSet<(usize, u32)>>,
     /// The password of each account's last login, and when and at which server that password first succeeded.
     pub(super) let_in: RefCell<HashMap<usize, (u32, Tick, usize)>>,
@@ -166,6 +170,7 @@ pub(super) fn run(seed: u64, cast: Cast, fault: Option<Fault>, writes: bool) -> 
         failures: RefCell::default(),
         flushed: RefCell::default(),
         were_right: RefCell::default(),
+        last_login: RefCell::default(),
         were_wrong: RefCell::default(),
         let_in: RefCell::default(),
         devices: RefCell::default(),

@@ -114,7 +114,7 @@ fn explain_names_the_remedy_for_a_password_that_has_failed_and_may_be_right() {
 
 /// slapd refuses a barred account as it refuses a wrong password, and counts the failure.
 #[test]
-fn the_remedy_that_explain_names_frees_a_password_that_an_access_rule_had_barred() {
+fn a_password_that_an_access_rule_had_barred_works_again_without_a_flush() {
     let settings = Settings { disabled: Some("(employeeType=disabled)"), ..Settings::default() };
     let slapd = openldap::start(settings);
     for (user, reserve) in [("barred", None), ("barred-and-held", Some(2))] {
@@ -128,12 +128,6 @@ fn the_remedy_that_explain_names_frees_a_password_that_an_access_rule_had_barred
         }
         set_type("enabled");
         sleep(PAUSE);
-        assert_eq!(fixture.try_twice(OWNER, FIRST_PASSWORD), 49, "it cannot be told from an old password");
-        let text = fixture.explain();
-        // The full stop is that of a numbered step, which a note lacks.
-        let step = text.split_once(". If the password that failed is correct");
-        assert!(step.is_some_and(|(_, step)| step.contains("(flush)")), "{text}");
-        fixture.proxies.flush(0, fixture.dn());
         assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0, "{reserve:?}");
     }
 }

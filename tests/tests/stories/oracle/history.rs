@@ -163,7 +163,9 @@ impl History {
     /// there was no flush or password change that would allow an attempt.
     pub(crate) fn has_slipped_through(&self, password: &str) -> bool {
         let is_pardoned = self.events.iter().any(|(event, _)| matches!(event, Event::Flush | Event::Change(_)));
-        !is_pardoned && self.successes.is_empty() && self.failures.iter().any(|failure| failure.password == password)
+        // During a lockout, every password is forwarded, and the directory checks none.
+        let was_checked = |failure: &Failure| failure.password == password && !failure.was_locked;
+        !is_pardoned && self.successes.is_empty() && self.failures.iter().any(was_checked)
     }
 
     /// Whether so many further failures may lock the account.

@@ -1,7 +1,8 @@
 //! Promise C: one old password costs one failed bind. And it never costs more than without `directory`.
 
 use super::history::{Event, Failure, History, ROUNDING, SEEN};
-use crate::setup::{HOUR, Rights};
+use crate::setup::{HOUR, Kind, Rights, SHORT_TTL_SECONDS};
+use crate::tap::Forwarded;
 
 /// Judges the newest failure.
 pub(super) fn judge(history: &History) -> Result<(), String> {
@@ -17,7 +18,10 @@ pub(super) fn judge(history: &History) -> Result<(), String> {
 
     let settled = history.last(|event| matches!(event, Event::Change(_) | Event::Unlock)) + SEEN;
     let was_certain = previous.span.began > settled || still_shows_former_password(history, previous, newest);
-    if history.shows_state() && was_certain && [previous, newest].iter().all(|one| one.counts && !one.may_lack_read) {
+    let is_clear = |failure: &Failure| failure.counts && !failure.may_lack_read;
+    let certain = earlier.iter().filter(|failure| failure.span.began > settled && is_clear(failure)).count();
+    let is_retry = certain <= 1 && may_retry(history, previous, newest);
+    if history.shows_state() && was_certain && is_clear(previous) && is_clear(newest) && !is_retry {
         return Err(format!("C: {} has failed twice, at {:.2} s and now", newest.password, previous.span.began));
     }
     // Without `directory`, a failure is remembered for each spelling of the name: briefly the first time, and then for
@@ -40,4 +44,16 @@ fn still_shows_former_password(history: &History, previous: &Failure, newest: &F
     let was_last_good = logins.next_back().is_some_and(|success| success.password == previous.password);
     let window = history.setup.policy.window_seconds.unwrap_or(HOUR) as f64;
     was_last_good && history.setup.rights == Rights::Full && newest.span.ended + ROUNDING < window
+}
+
+/// A password that has never succeeded gets one retry after its TTL, unless another has logged in since.
+fn may_retry(history: &History, previous: &Failure, newest: &Failure) -> bool {
+    let is_ruled_out = |success: &Forwarded| {
+        let is_since = success.span.began > previous.span.ended;
+        is_since || (success.password == newest.password && success.span.began > history.forgot())
+    };
+    history.setup.has_short_ttls
+        && newest.span.ended - previous.span.began >= SHORT_TTL_SECONDS as f64
+        && !(history.kind.is_active_directory() || history.kind == Kind::FreeIpa)
+        && !history.successes.iter().any(is_ruled_out)
 }

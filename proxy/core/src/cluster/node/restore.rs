@@ -5,7 +5,7 @@
 use super::super::event::NodeEffect;
 use super::push::send_facts;
 use super::{Node, NodeStep};
-use crate::store::{Fact, Restorable, Role};
+use crate::store::{Export, Restorable, Role};
 use crate::time::Tick;
 
 /// Restored facts that are sent in one beat. All at once would overflow the queue of a connection.
@@ -14,8 +14,9 @@ const FACTS_PER_BEAT: usize = 8_192;
 #[derive(Debug, Default)]
 pub(super) struct Restoring {
     waiting: Vec<Restorable>,
-    /// Restored facts that the other members may lack.
-    unsent: Vec<Fact>,
+    /// The part of the store that is sent next, if a file had facts that the other members may lack. A list of those
+    /// facts would need as much memory as the store itself.
+    cursor: Option<u64>,
 }
 
 impl Restoring {
@@ -26,7 +27,7 @@ impl Restoring {
     /// Notes that this node's clock is set to another time. What was restored under the old one is not sent any more.
     pub(super) fn follow_clock(&mut self, from: Tick, to: Tick) {
         self.waiting.iter_mut().for_each(|file| file.follow_clock(from, to));
-        self.unsent = Vec::new();
+        self.cursor = None;
     }
 }
 
@@ -38,7 +39,9 @@ impl Node {
 
     pub(super) fn restore<S>(&mut self, step: &mut NodeStep<'_, S>) {
         for file in std::mem::take(&mut self.restoring.waiting) {
-            self.restoring.unsent.extend(step.cache.restore(file, Role::Member, step.now));
+            if step.cache.restore(file, Role::Member, step.now) > 0 {
+                self.restoring.cursor = Some(0);
+            }
             step.effects.push(NodeEffect::Merged(Vec::new()));
         }
         self.send_restored(step);
@@ -47,16 +50,13 @@ impl Node {
     /// Anti-entropy would not bring all of them: it leaves out the good passwords of those who have not logged in
     /// lately, and the passwords that were held back. Members that join later get them in their snapshot.
     pub(super) fn send_restored<S>(&mut self, step: &mut NodeStep<'_, S>) {
-        let unsent = &mut self.restoring.unsent;
-        if unsent.is_empty() {
-            return;
-        }
+        let Some(cursor) = self.restoring.cursor.take() else { return };
         let links: Vec<_> = self.members.iter().filter_map(|member| member.channel(&self.settings.keys)).collect();
         if links.is_empty() {
-            *unsent = Vec::new();
             return;
         }
-        let rest = unsent.split_off(unsent.len().min(FACTS_PER_BEAT));
-        send_facts(step, &links, std::mem::replace(unsent, rest));
+        let Export { facts, next } = step.cache.export(cursor, FACTS_PER_BEAT, step.now);
+        self.restoring.cursor = next;
+        send_facts(step, &links, facts);
     }
 }

@@ -103,6 +103,7 @@ impl ModelDirectory {
     /// Returns the answer, and whether it lets the client in.
     pub(super) fn bind(&mut self, member: usize, password: Password, now: Tick) -> (Outcome, bool) {
         let is_right = password == self.right && !self.is_locked;
+        let shows_lock = self.is_locked && !self.kind.hides_locks();
         if is_right {
             self.local_failures[member] = 0;
             (self.failures, self.last_failure, self.is_counting) = (0, None, false);
@@ -113,12 +114,17 @@ impl ModelDirectory {
             self.is_counting = self.kind.counts_after_answering();
             self.is_locked = self.failures >= self.threshold;
         }
+        let verdict = |code, text| {
+            let answer = build::bind_response(1, code, text);
+            Verdict::from_response(&answer, &frame::peek(&answer, usize::MAX).unwrap().unwrap()).unwrap()
+        };
         let verdict = match self.kind {
-            Kind::ActiveDirectory if !is_right => Verdict::of_active_directory(),
-            Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory | Kind::OpenDj => {
-                let answer =
-                    build::bind_response(1, if is_right { code::SUCCESS } else { code::INVALID_CREDENTIALS }, "");
-                Verdict::from_response(&answer, &frame::peek(&answer, usize::MAX).unwrap().unwrap()).unwrap()
+            _ if is_right => verdict(code::SUCCESS, ""),
+            Kind::ActiveDirectory if shows_lock => verdict(code::INVALID_CREDENTIALS, "error, data 775, v1db1"),
+            Kind::ActiveDirectory => Verdict::of_active_directory(),
+            _ if shows_lock => verdict(code::UNWILLING_TO_PERFORM, "Too many failed logins."),
+            Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::OpenDj => {
+                verdict(code::INVALID_CREDENTIALS, "")
             }
         };
         (Outcome::Verdict { verdict, upstream: "dc".into() }, is_right)

@@ -64,6 +64,7 @@ impl Fingerprint {
             self.times.extend(times);
         }
         self.add(accounts.is_stop_check_due(ACCOUNT, now));
+        self.times.push(accounts.locked.since(ACCOUNT, now));
         for name in *NAME_KEYS {
             let entries = cache.explain(NameQuery::Keys(&[name]), now).into_iter().flat_map(|it| it.entries);
             let mut hits: Vec<_> =

@@ -14,6 +14,8 @@
 //! * A guesser checks no more passwords than the stated limit (`allowance`, `guesser`). The owner is refused by that
 //!   limit only if she would be locked out directly, and not for the guesses of one other address (`twin`). That is
 //!   the only exception to B and C.
+//! * At a locked account, the steps and the response do not depend on the password, and old passwords cause at most
+//!   one failure when the lockout ends (`lockout`).
 //!
 //! One small scenario is a quick test. `make test-slow` checks all, and `make exhaustive` checks them in larger worlds.
 
@@ -22,6 +24,7 @@ mod directory;
 mod fingerprint;
 mod guesser;
 mod limit;
+mod lockout;
 mod owner;
 mod promises;
 mod site;

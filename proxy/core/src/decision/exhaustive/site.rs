@@ -209,6 +209,7 @@ impl ModelSite {
             purged_at: None,
             flushed_all_at: None,
             last_login: cache.explain(NameQuery::Keys(&*NAME_KEYS), self.now).and_then(|it| it.last_good),
+            ttl: cache.ttl(),
             now: self.now,
         };
         ask(&account)

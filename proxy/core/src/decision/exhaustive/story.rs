@@ -9,6 +9,7 @@ use super::allowance::Allowance;
 use super::directory::{ModelDirectory, Password, WINDOW};
 use super::fingerprint::Fingerprint;
 use super::guesser::{self, Manner};
+use super::lockout;
 use super::owner::{self, Needed};
 use super::promises::{History, PAUSE, sends_new_password};
 use super::site::{ModelLogin, ModelSite, RefusedLogin, Sent};
@@ -38,6 +39,7 @@ pub(super) struct StoryState {
     allowance: Option<Allowance>,
     twin: Option<Twin>,
     pub(super) is_locked_elsewhere: bool,
+    was_unlocked: bool,
     /// By place in the cast.
     pub(super) left: Vec<u32>,
     guesses: u32,
@@ -74,6 +76,7 @@ impl StoryState {
             allowance,
             twin,
             is_locked_elsewhere: false,
+            was_unlocked: false,
             left,
             guesses: 0,
         }
@@ -116,6 +119,13 @@ impl StoryState {
             Action::ResetCount => {
                 self.clear_counter();
                 return self.everywhere(|site| site.directory.reset_count());
+            }
+            Action::Unlock => {
+                self.was_unlocked = true;
+                return self.everywhere(|site| {
+                    site.directory.is_locked = false;
+                    site.directory.reset_count();
+                });
             }
             Action::Restart => {
                 self.history = History::default();
@@ -287,6 +297,12 @@ impl StoryState {
 
     pub(super) fn broken_promise(&self, world: &World, needed: &mut Needed) -> Option<&'static str> {
         let Self { site, history, twin, .. } = self;
+        if self.was_unlocked {
+            return (site.directory.failures(site.now) > 1).then_some("old passwords cannot lock the account again");
+        }
+        if site.directory.is_locked && site.binds.is_empty() && !lockout::treats_passwords_alike(site) {
+            return Some("at a locked account, the steps and the response do not depend on the password");
+        }
         if !world.has_soft_lockout {
             return history.keeps_new_password_out(site).then_some("D");
         }

@@ -77,7 +77,7 @@ impl World {
                 Action::Pause | Action::LongPause | Action::NextDay => usize::from(site.binds.is_empty()),
                 Action::Restart | Action::LockElsewhere => usize::from(site.binds.is_empty()),
                 Action::FailureElsewhere => usize::from(site.directory.failures(site.now) + 1 < self.threshold),
-                Action::Change(_) | Action::Flush | Action::ResetCount => 1,
+                Action::Change(_) | Action::Flush | Action::ResetCount | Action::Unlock => 1,
                 _ if site.binds.len() < self.parallel => site.members.len(),
                 _ => 0,
             };

@@ -35,6 +35,8 @@ pub(super) enum Action {
     LockElsewhere,
     /// An unlock, or a login that does not pass the members.
     ResetCount,
+    /// The lockout ends. It is for worlds in which only cached passwords follow.
+    Unlock,
     Restart,
     Flush,
     Pause,

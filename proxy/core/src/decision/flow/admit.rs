@@ -20,7 +20,7 @@ use crate::store::record::{Record, RecordKey};
 impl<D: Driver> FlowContext<'_, D> {
     pub(super) fn admit(&mut self) -> Step<D::Ticket> {
         self.flow.admission.is_last_good = self.cache.shards().is_last_good(&self.flow.credential);
-        if self.is_sprayed() {
+        if !self.flow.admission.is_locked_out && self.is_sprayed() {
             return self.refuse(self.refusal(None), RefusalReason::Sprayed);
         }
         if self.flow.protection.reads_accounts() {
@@ -35,7 +35,7 @@ impl<D: Driver> FlowContext<'_, D> {
     /// It holds only where no login is known. If Alice's good password passed and the sprayed ones did not, an attacker
     /// could spray each guess at ten invented names, and then check it at her account without being counted. After a
     /// flush it passes too, so that the help desk can let in somebody whom the proxy has not seen yet.
-    fn is_sprayed(&self) -> bool {
+    pub(super) fn is_sprayed(&self) -> bool {
         let Some(sprays) = self.driver.sprays().filter(|sprays| sprays.may_refuse()) else { return false };
         let Flow { credential, protection, .. } = &*self.flow;
         if protection.is_shadow || self.cache.has_unused_flush(&credential.name, self.now) {
@@ -53,7 +53,9 @@ impl<D: Driver> FlowContext<'_, D> {
     /// keep Alice out just by occupying the lock.
     pub(super) fn on_locked(&mut self, result: Result<(), FlowError>) -> Step<D::Ticket> {
         if let (Some(AccountLock::Budget(_)), Err(error)) = (self.flow.admission.lock, result) {
-            if !self.flow.admission.judgment.is_good() {
+            // Without soft lockout, the lock only keeps old passwords apart during a lockout.
+            let needs_lock = self.has_soft_lockout() || !self.flow.admission.is_locked_out;
+            if needs_lock && !self.flow.admission.judgment.is_good() {
                 return self.fail_after_wait(error);
             }
             self.flow.admission.concurrency = Concurrency::Uncontrolled;
@@ -65,15 +67,24 @@ impl<D: Driver> FlowContext<'_, D> {
     ///
     /// The first bind of an account has to read it just to learn which lock to take, and would then read it again under
     /// the lock. That second read is skipped if the record is still empty: any bind that held the lock in between would
-    /// have left its success or failure there.
+    /// have left its success or failure there. The lock on a password guards no count, so its read is also kept unless
+    /// the record has another password version. Otherwise, the extra read would reveal that the name has an account.
     pub(super) fn on_locked_at_once(&mut self, read: Option<Box<Read>>) -> Step<D::Ticket> {
-        let has_empty_record =
-            self.flow.admission.record_key.is_some_and(|(record_key, _)| self.cache.record(record_key).is_empty());
-        match read {
-            Some(read) if has_empty_record && !self.cache.shards().is_last_good(&self.flow.credential) => {
-                self.judge_after_read(*read)
+        let (Some(read), Some((record_key, _))) = (read, self.flow.admission.record_key) else {
+            return self.judge_again();
+        };
+        let record = self.cache.record(record_key);
+        let is_current = match self.flow.admission.lock {
+            Some(AccountLock::Password(..)) => {
+                record.last_version().is_none_or(|known| read.state().is_some_and(|it| it.password_version == known))
             }
-            Some(_) | None => self.judge_again(),
+            Some(AccountLock::Budget(_)) | None => record.is_empty(),
+        };
+        drop(record);
+        if is_current && !self.cache.shards().is_last_good(&self.flow.credential) {
+            self.judge_after_read(*read)
+        } else {
+            self.judge_again()
         }
     }
 
@@ -115,6 +126,9 @@ impl<D: Driver> FlowContext<'_, D> {
     fn judge_before_read(&mut self) -> Step<D::Ticket> {
         if let Some(step) = self.screen_before_read() {
             return step;
+        }
+        if self.flow.admission.is_locked_out {
+            return self.prepare_at_lockout();
         }
         let (name, is_last_good) = (self.flow.credential.name, self.flow.admission.is_last_good);
         let record_key = match self.flow.admission.record_key {

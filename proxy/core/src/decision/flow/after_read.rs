@@ -7,7 +7,8 @@ use super::judgment::Basis;
 use super::screen::AccountRead;
 use super::{Concurrency, FlowContext, Forwarded, Stage};
 use crate::account::decide::CurrentVersion;
-use crate::decision::accounts::Read;
+use crate::decision::account_lock::AccountLock;
+use crate::decision::accounts::{Found, Read};
 use crate::decision::judge::{Guard, PasswordClass, Reason, Ruling, classify, rule};
 use crate::decision::step::{Driver, RefusalReason, Step};
 use crate::decision::unprotected::UnprotectedAttempt;
@@ -24,14 +25,33 @@ struct Identified {
 impl<D: Driver> FlowContext<'_, D> {
     /// Continues with what the directory says about the account.
     pub(super) fn judge_after_read(&mut self, read: Read) -> Step<D::Ticket> {
+        let was_locked_out = self.flow.admission.is_locked_out;
         let Identified { record_key, password, current_version } = self.record_read(&read);
+        if was_locked_out
+            && !self.flow.admission.is_locked_out
+            && let Some(refusal) = self.refuse_after_lockout(&read, current_version)
+        {
+            return refusal;
+        }
         if let Some(step) = record_key.account().and_then(|account| self.screen(account, AccountRead::Fresh)) {
             return step;
         }
         let record = self.cache.record(record_key);
+        if self.flow.admission.is_locked_out && !self.flow.protection.is_shadow {
+            return self.send_at_lockout(record_key, &record, read);
+        }
         let evidence = self.evidence(record_key, &record, password, &read, current_version);
         let class = classify(&evidence);
         self.flow.admission.judgment.update(Basis::Read(class));
+        // Several old passwords may be due at the same moment, and each read would show room for one more failure.
+        let is_retry = evidence.deserves_retry();
+        if is_retry && let Some(step) = self.wait_for_budget(record_key) {
+            return step;
+        }
+        // Without soft lockout, the other members send this password under its own lock, not under that on the budget.
+        if was_locked_out && !is_retry && !self.has_soft_lockout() {
+            self.flow.admission.lock = None;
+        }
         if let Some(step) = self.wait_before_ruling(class, record_key, &record, password, &read) {
             self.keep_read_for_lock(&step, read);
             return step;
@@ -50,11 +70,13 @@ impl<D: Driver> FlowContext<'_, D> {
                     self.refuse(verdict, RefusalReason::StillWrong)
                 }
             }
-            Ruling::Send | Ruling::Refuse(_) if is_shadow => self.send(self.forwarded(Some(read)), None),
+            Ruling::Send | Ruling::Refuse(_) if is_shadow => {
+                self.send(Forwarded { is_retry, ..self.forwarded(Some(read)) }, None)
+            }
             Ruling::Send if class == PasswordClass::Good => self.send_login(&record, read),
             Ruling::Send => {
                 let unprotected = self.unprotected_attempt(&record, &read);
-                self.send(Forwarded { spent, is_stale, ..self.forwarded(Some(read)) }, unprotected)
+                self.send(Forwarded { spent, is_stale, is_retry, ..self.forwarded(Some(read)) }, unprotected)
             }
             Ruling::Refuse(Reason::NoAccount) => self.refuse(self.refusal(read.kind), RefusalReason::NoAccount),
             Ruling::Refuse(
@@ -74,6 +96,7 @@ impl<D: Driver> FlowContext<'_, D> {
         let name = self.flow.credential.name;
         let current_version = self.accounts.note(self.cache, name, read, self.now);
         self.flow.admission.is_account_locked = read.state().is_some_and(|state| state.lock.is_in_force());
+        self.note_lockout(read);
         let known = self.flow.admission.record_key.map(|(record_key, _)| record_key);
         let record_key =
             read.record_key(name).or(known).unwrap_or_else(|| self.accounts.record_key_without_read(self.cache, name));
@@ -84,11 +107,16 @@ impl<D: Driver> FlowContext<'_, D> {
         Identified { record_key, password, current_version }
     }
 
-    /// Keeps a read that shows no failure, because `on_locked_at_once` may be able to use it instead of another one.
+    /// Keeps a read that `on_locked_at_once` may be able to use instead of another one. For the budget, it must show no
+    /// failure.
     fn keep_read_for_lock(&mut self, step: &Step<D::Ticket>, read: Read) {
-        if matches!(step, Step::Lock { after: Duration::ZERO, .. })
-            && read.state().is_some_and(|state| state.failures == Some(0))
-        {
+        let Step::Lock { lock, after: Duration::ZERO } = step else { return };
+        let is_usable = match (lock, &read.found) {
+            (AccountLock::Password(..), Found::Account(_)) | (AccountLock::Budget(_), Found::Nobody) => true,
+            (AccountLock::Budget(_), Found::Account(state)) => state.failures == Some(0),
+            (AccountLock::Password(..), Found::Nobody) | (_, Found::Unreadable | Found::Late) => false,
+        };
+        if is_usable {
             self.flow.stage = Stage::Locking(Some(Box::new(read)));
         }
     }

@@ -6,6 +6,7 @@ use super::{FlowContext, Forwarded};
 use crate::account::decide::{self, Refused};
 use crate::account::{AccountState, PasswordVersion};
 use crate::decision::accounts::Read;
+use crate::decision::judge::LEVEL_AFTER_RETRY;
 use crate::decision::step::Driver;
 use crate::store::record::{EventKind, FailedAttempt, PresentedPassword, Record, RecordKey, Validity};
 use crate::store::{PasswordTags, StoreEffect, VerdictClass};
@@ -195,13 +196,17 @@ impl<D: Driver> FlowContext<'_, D> {
             StoreEffect::Learned { ttl, level, password_version, .. } => Some((*ttl, *level, *password_version)),
             _ => None,
         });
-        let identical = earlier.filter(|(at, it)| *at >= sent.at && it.presented.version == version);
+        // A password that has skipped the cache for a lockout may still have its earlier failure there.
+        let has_skipped_cache = self.flow.admission.is_locked_out && learned.is_none();
+        let identical =
+            earlier.filter(|(at, it)| (*at >= sent.at || has_skipped_cache) && it.presented.version == version);
         if let Some((_, identical)) = identical.filter(|(_, identical)| identical.validity != Validity::ThisNameOnly) {
             // An identical bind was in flight too, and has failed first. The cache learns nothing from the second
             // failure, so keep the validity and the TTL of the first, and only raise the count.
             failed = FailedAttempt { spent: failed.spent.max(identical.spent), shown_by: failed.shown_by, ..identical };
         } else if let Some((ttl, level, tied_to)) = learned {
             let validity = validity(state, tied_to, was_counted, is_former);
+            let level = if sent.is_retry { level.max(LEVEL_AFTER_RETRY) } else { level };
             failed = FailedAttempt { validity, until: self.now.after(ttl), level, ..failed };
         } else if is_former {
             // The cache has not stored this failure, as happens if a login with the same password succeeded while this

@@ -18,7 +18,8 @@ impl<D: Driver> FlowContext<'_, D> {
     /// Returns the evidence that the store has without a read. It is only enough to tell whether the password is good.
     pub(super) fn evidence_before_read<'r>(&self, record: &'r Record, password: PasswordTags) -> Evidence<'r> {
         let name = NameMemory { is_latest_login: self.is_latest_login(record), ..NameMemory::default() };
-        Evidence { record, password, state: None, threshold: None, forgotten_at: None, name, now: self.now }
+        let (ttl, now) = (self.cache.ttl(), self.now);
+        Evidence { record, password, state: None, threshold: None, forgotten_at: None, name, ttl, now }
     }
 
     pub(super) fn evidence<'r>(
@@ -46,6 +47,7 @@ impl<D: Driver> FlowContext<'_, D> {
             threshold: read.policy().map(|policy| policy.max_failures),
             forgotten_at: cache.record_purged_at(record_key, record).max(cache.shards().flushed_all().tick()),
             name,
+            ttl: cache.ttl(),
             now,
         }
     }

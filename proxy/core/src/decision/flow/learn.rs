@@ -31,6 +31,10 @@ impl Forwarded {
         (is_missing && may_come).then(|| RETRY_PAUSE * reads)
     }
 
+    pub(super) fn has_no_account(&self) -> bool {
+        self.before.as_ref().is_some_and(|before| matches!(before.found, Found::Nobody))
+    }
+
     /// Returns true if the account was open before the bind, and is locked now.
     fn has_locked(&self, after: Option<&Read>) -> bool {
         let is_locked = |state: Option<&AccountState>| state.map(|state| state.lock.is_in_force());
@@ -52,11 +56,11 @@ impl<D: Driver> FlowContext<'_, D> {
     ///
     /// Only that read shows whether the directory has counted a refusal, and whether the account was changed or locked
     /// meanwhile. If the read before was skipped or too slow, it is worth it only for a good password, whose failure is
-    /// the first sign of a change.
+    /// the first sign of a change. A name without an account is read again too, or its faster rejection would reveal that.
     pub(super) fn needs_read(&self, sent: &Forwarded, verdict: &Verdict) -> bool {
         let is_readable = match sent.before.as_ref().map(|before| &before.found) {
-            Some(Found::Account(_)) => true,
-            Some(Found::Nobody | Found::Unreadable) => false,
+            Some(Found::Account(_) | Found::Nobody) => true,
+            Some(Found::Unreadable) => false,
             Some(Found::Late) | None => self.flow.admission.is_last_good || self.flow.admission.judgment.is_good(),
         };
         self.flow.protection.reads_accounts() && verdict.code() == code::INVALID_CREDENTIALS && is_readable
@@ -67,11 +71,17 @@ impl<D: Driver> FlowContext<'_, D> {
         self.rehash();
         let Some(mut lease) = self.flow.lease.take() else { return Step::Fail(FlowError::NoDirectory) };
         lease.inspect(self.driver.request().password);
+        // An account that was created meanwhile has not seen this failure.
+        let after = after.filter(|_| !sent.has_no_account());
         let refused = after.and_then(|after| self.refused(sent, after));
         let (code, is_for_expiry) = match &outcome {
             Outcome::Verdict { verdict, upstream: _ } => (Some(verdict.code()), verdict.has_no_grace_login()),
             Outcome::Fault => (None, false),
         };
+        self.flow.may_be_locked = code.is_some_and(|code| code != code::SUCCESS) && self.may_be_locked();
+        if self.flow.admission.is_locked_out && code == Some(code::SUCCESS) {
+            self.note_login_at_lockout();
+        }
         let is_idle_lock = is_idle_lock(&outcome, after);
         let answered = Answered { sent, after, refused, is_for_expiry };
         let retention = self.retention(&answered);
@@ -144,6 +154,10 @@ impl<D: Driver> FlowContext<'_, D> {
         match answered.refused {
             Some(refused) if answered.is_for_expiry => refused.retention_for_expiry(),
             Some(refused) => refused.retention(),
+            None if answered.sent.state().is_some_and(|it| it.directory.hides_locks() && it.checks_no_password()) => {
+                Retention::Nothing
+            }
+            None if self.flow.may_be_locked => Retention::AsIfUnknown,
             None => Retention::PlainTtl,
         }
     }

@@ -4,11 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::lockout::is_locked;
 use super::refusal::{mark_stale_if_from_device, wrong_password};
 use super::screen::{AccountRead, Screening, first_screening, needs_place};
 use super::shadow::Shadow;
 use super::{Admission, FirstLookup, Flow, FlowContext, Stage, waiter};
-use crate::account::decide::{self, RetryDecision};
+use crate::account::decide::{self, CurrentVersion, RetryDecision};
 use crate::decision::accounts::{LastRead, Read};
 use crate::decision::ask_owner::OwnerAnswer;
 use crate::decision::step::{Driver, FlowError, Output, Protection, RefusalReason, Step};
@@ -49,15 +50,17 @@ impl Flow {
                 return FirstLookup::Open(flow, step);
             }
         };
-        let lookup = match look_up(driver, credential, source, &protection, now, out) {
+        let is_locked_out = is_locked(driver, credential, &protection, now);
+        let lookup = match look_up(driver, credential, source, &protection, is_locked_out, now, out) {
             LookedUp::Remembered(verdict) => return FirstLookup::Remembered(verdict),
             open => open,
         };
         let mut flow = Self::new(credential, source, protection);
+        flow.admission.is_locked_out = is_locked_out;
         // The queue has stayed locked since it had room, so that binds on other threads cannot all take its last place.
         if let Some((account, record, queue)) = passed {
             flow.admission.screened = Some(account);
-            if matches!(lookup, LookedUp::Leads { .. }) && needs_place(driver, credential, account, &record) {
+            if matches!(lookup, LookedUp::Leads { .. }) && needs_place(driver, &flow, account, &record) {
                 flow.place = Some(queue.enter(source.tag(), || driver.new_waiter().0));
             }
         }
@@ -73,6 +76,7 @@ impl Flow {
             protection,
             admission: Admission::default(),
             is_second_try: false,
+            may_be_locked: false,
             shadow: Shadow::Off,
             lease: None,
             place: None,
@@ -91,6 +95,7 @@ fn look_up<D: Driver>(
     credential: &Credential,
     source: Source,
     protection: &Protection,
+    is_locked_out: bool,
     now: Tick,
     out: &mut Output<D::Waiter>,
 ) -> LookedUp<D::Ticket> {
@@ -105,6 +110,10 @@ fn look_up<D: Driver>(
     let (last, mut reached_threshold) = (protection.reread_after.and_then(|_| last_read(driver, credential)), None);
     let mut has_failed_before = false;
     let holds = |StoredFailure { password_version, hits, long_lived_since }| {
+        // Shadow mode forwards every bind anyway, and its report assumes that the cache has prevented the lockout.
+        if is_locked_out && !protection.is_shadow {
+            return Some(false);
+        }
         has_failed_before = true;
         let within = protection.reread_after?;
         // `hits` includes neither the failure itself nor this try, so the password has come `hits + 2` times.
@@ -139,8 +148,10 @@ impl<D: Driver> FlowContext<'_, D> {
     pub(super) fn look_up_again(&mut self) -> Step<D::Ticket> {
         let request = self.driver.request();
         self.flow.credential = self.cache.hasher().credential(request.version, request.name, request.secret);
+        let is_locked_out = is_locked(self.driver, &self.flow.credential, &self.flow.protection, self.now);
+        self.flow.admission.is_locked_out = is_locked_out;
         let Flow { credential, source, protection, .. } = &*self.flow;
-        let lookup = look_up(self.driver, credential, *source, protection, self.now, self.out);
+        let lookup = look_up(self.driver, credential, *source, protection, is_locked_out, self.now, self.out);
         self.on_looked_up(lookup)
     }
 
@@ -149,7 +160,9 @@ impl<D: Driver> FlowContext<'_, D> {
         match lookup {
             LookedUp::Remembered(verdict) => self.refuse(verdict, RefusalReason::StillWrong),
             LookedUp::Leads { lease, shadow, has_failed_before } => {
-                self.flow.is_second_try = has_failed_before && self.cache.is_second_try(lease.credential(), self.now);
+                self.flow.is_second_try = has_failed_before
+                    && self.cache.is_second_try(lease.credential(), self.now)
+                    && !self.may_be_locked();
                 self.flow.lease = Some(lease);
                 self.flow.shadow = shadow;
                 self.lead()
@@ -165,7 +178,7 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Continues as the bind that holds the lease, for which identical binds wait.
     fn lead(&mut self) -> Step<D::Ticket> {
-        if self.flow.protection.is_shadow {
+        if self.flow.protection.is_shadow || self.flow.admission.is_locked_out {
             return self.admit();
         }
         if self.flow.protection.reads_accounts()
@@ -182,10 +195,12 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     /// Returns the step that asks for a lease, if another member owns the name. A password that is logging in all the
-    /// time skips that, or each login of a busy service would wait for the one before.
+    /// time skips that, or each login of a busy service would wait for the one before. So does every password during a
+    /// lockout, or that member would answer from its cache.
     fn ask_owner(&mut self) -> Option<Step<D::Ticket>> {
         let credential = &self.flow.credential;
         if !self.driver.is_owned_by_peer(credential)
+            || self.flow.admission.is_locked_out
             || self.cache.shards().has_just_succeeded_again(credential, self.now)
         {
             return None;
@@ -201,6 +216,10 @@ impl<D: Driver> FlowContext<'_, D> {
             Some(Release::Forward(lease)) => {
                 self.flow.credential = *lease.credential();
                 self.flow.lease = Some(lease);
+                // The identical bind may have logged in, and so disproved the lockout.
+                let Flow { credential, protection, admission, .. } = &mut *self.flow;
+                admission.is_locked_out =
+                    admission.is_locked_out && is_locked(self.driver, credential, protection, self.now);
                 self.ask_owner().unwrap_or_else(|| self.after_waiting())
             }
         }
@@ -208,13 +227,11 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Continues after a read that was to show whether a cached failure still holds.
     pub(super) fn on_rechecked(&mut self, remembered: CachedFailure, read: Option<&Read>) -> Step<D::Ticket> {
-        let (cache, credential, now) = (self.cache, &self.flow.credential, self.now);
-        let decision = match read.and_then(|read| self.accounts.note(cache, credential.name, read, now)) {
-            Some(current_version) => decide::repeated(&remembered.failure, current_version),
-            None if remembered.has_expired => RetryDecision::Retry,
-            None => RetryDecision::Refuse,
-        };
-        self.carry_out(decision, remembered.verdict, read)
+        let current = read.and_then(|read| self.note_recheck(read));
+        if self.flow.admission.is_locked_out {
+            return self.admit();
+        }
+        self.refuse_if_still_wrong(remembered, read, current).unwrap_or_else(|| self.retry())
     }
 
     /// Continues after a read that was to show whether the password was reset after a failure without a version.
@@ -225,14 +242,65 @@ impl<D: Driver> FlowContext<'_, D> {
         read: Option<&Read>,
     ) -> Step<D::Ticket> {
         if let Some(read) = read {
-            self.accounts.note(self.cache, self.flow.credential.name, read, self.now);
+            self.note_recheck(read);
         }
+        if self.flow.admission.is_locked_out {
+            return self.admit();
+        }
+        self.refuse_unless_reset(verdict, sent, read).unwrap_or_else(|| self.retry())
+    }
+
+    fn note_recheck(&mut self, read: &Read) -> Option<CurrentVersion> {
+        let current = self.accounts.note(self.cache, self.flow.credential.name, read, self.now);
+        self.note_lockout(read);
+        current
+    }
+
+    fn retry(&mut self) -> Step<D::Ticket> {
+        self.ask_owner().unwrap_or_else(|| self.after_waiting())
+    }
+
+    pub(super) fn refuse_if_still_wrong(
+        &mut self,
+        remembered: CachedFailure,
+        read: Option<&Read>,
+        current: Option<CurrentVersion>,
+    ) -> Option<Step<D::Ticket>> {
+        let decision = match current.map(|current| decide::repeated(&remembered.failure, current)) {
+            Some(decision) if decision.refuses() && read.is_some_and(|read| self.deserves_retry(read)) => {
+                RetryDecision::NewChance
+            }
+            Some(decision) => decision,
+            None if remembered.has_expired => RetryDecision::Retry,
+            None => RetryDecision::Refuse,
+        };
+        self.carry_out(decision, remembered.verdict, read)
+    }
+
+    fn deserves_retry(&self, read: &Read) -> bool {
+        let Some(record_key) = read.record_key(self.flow.credential.name) else { return false };
+        let password = self.cache.hasher().password_tags(record_key, self.secret());
+        self.evidence(record_key, &self.cache.record(record_key), password, read, None).deserves_retry()
+    }
+
+    pub(super) fn refuse_unless_reset(
+        &mut self,
+        verdict: Arc<Verdict>,
+        sent: Tick,
+        read: Option<&Read>,
+    ) -> Option<Step<D::Ticket>> {
         let age = read.and_then(Read::state).and_then(decide::age_of_reset);
         let is_reset = age.is_some_and(|age| age < self.now.since(sent));
         self.carry_out(if is_reset { RetryDecision::NewChance } else { RetryDecision::Refuse }, verdict, read)
     }
 
-    fn carry_out(&mut self, decision: RetryDecision, verdict: Arc<Verdict>, read: Option<&Read>) -> Step<D::Ticket> {
+    /// Returns `None` if the password is tried again.
+    fn carry_out(
+        &mut self,
+        decision: RetryDecision,
+        verdict: Arc<Verdict>,
+        read: Option<&Read>,
+    ) -> Option<Step<D::Ticket>> {
         let (cache, credential, now) = (self.cache, &self.flow.credential, self.now);
         if decision.refuses() {
             cache.confirm(credential, decision == RetryDecision::StillWrong, now);
@@ -240,14 +308,14 @@ impl<D: Driver> FlowContext<'_, D> {
             self.out
                 .effects
                 .extend(threshold.and_then(|it| mark_stale_if_from_device(cache, credential, self.secret(), it)));
-            return self.refuse(verdict, RefusalReason::StillWrong);
+            return Some(self.refuse(verdict, RefusalReason::StillWrong));
         }
         if decision == RetryDecision::NewChance {
             // End the failure at all members. Otherwise the member that owns the name would answer from its own copy,
             // and Alice's new password would not reach the directory.
             self.out.effects.extend(cache.account_changed(credential, now));
         }
-        self.ask_owner().unwrap_or_else(|| self.after_waiting())
+        None
     }
 
     pub(super) fn on_owner_answered(&mut self, answer: OwnerAnswer) -> Step<D::Ticket> {

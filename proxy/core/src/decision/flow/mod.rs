@@ -24,6 +24,7 @@ mod first_read;
 mod guesses;
 mod judgment;
 mod learn;
+mod lockout;
 mod lookup;
 mod refusal;
 mod screen;
@@ -61,6 +62,8 @@ pub struct Flow {
     protection: Protection,
     admission: Admission,
     is_second_try: bool,
+    /// See [`FlowContext::may_be_locked`]. It is set when the directory rejects the bind.
+    may_be_locked: bool,
     shadow: Shadow,
     /// Identical binds wait for as long as the flow holds it.
     lease: Option<Lease>,
@@ -88,6 +91,8 @@ struct Admission {
     judgment: Judgment,
     /// True if the last read has shown that the directory has locked the account.
     is_account_locked: bool,
+    /// True while the bind takes the path of a [`lockout`].
+    is_locked_out: bool,
     /// The record of the account, and the password's hashes in it. `None` for a routine login.
     record_key: Option<(RecordKey, PasswordTags)>,
     lock: Option<AccountLock>,
@@ -140,7 +145,7 @@ enum Stage {
     AskingOwner,
     AwaitingFirstRead,
     ReadingFirst,
-    /// With the read that has led to the lock, if it shows no failure.
+    /// With the read that has led to the lock, if it may spare another.
     Locking(Option<Box<Read>>),
     TakingSlot,
     ReadingBefore,
@@ -162,6 +167,8 @@ struct Forwarded {
     /// The account's failure count before this attempt. Set only if the soft lockout has checked it against the budget.
     spent: Option<u32>,
     is_stale: bool,
+    /// True if the password is known-bad, and gets an early retry.
+    is_retry: bool,
 }
 
 impl Forwarded {
@@ -195,6 +202,11 @@ impl Flow {
     #[inline]
     pub fn is_second_try(&self) -> bool {
         self.is_second_try
+    }
+
+    /// Returns true if the flow is reading again after the rejection of a name that has no account.
+    pub fn has_no_account(&self) -> bool {
+        matches!(&self.stage, Stage::ReadingAfter { sent, .. } if sent.has_no_account())
     }
 
     /// Takes the result of the last step, and returns the next one.
@@ -364,7 +376,7 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     fn forwarded(&self, before: Option<Read>) -> Forwarded {
-        Forwarded { at: self.now, before: before.map(Box::new), spent: None, is_stale: false }
+        Forwarded { at: self.now, before: before.map(Box::new), spent: None, is_stale: false, is_retry: false }
     }
 
     fn send(&mut self, sent: Forwarded, unprotected: Option<UnprotectedAttempt>) -> Step<D::Ticket> {

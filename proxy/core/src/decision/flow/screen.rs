@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::guesses::BindAfterRead;
-use super::{FlowContext, Stage, waiter};
+use super::{Flow, FlowContext, Stage, waiter};
 use crate::account::AccountId;
 use crate::decision::account_lock::AccountLock;
 use crate::decision::accounts::{Read, Threshold};
@@ -83,7 +83,11 @@ pub(super) fn account_of<D: Driver>(driver: &D, credential: &Credential) -> Opti
 
 /// Returns true if the binds after this one must not overtake it, because it may be held back and counted.
 #[inline]
-pub(super) fn needs_place<D: Driver>(driver: &D, credential: &Credential, account: AccountId, record: &Record) -> bool {
+pub(super) fn needs_place<D: Driver>(driver: &D, flow: &Flow, account: AccountId, record: &Record) -> bool {
+    let credential = &flow.credential;
+    if flow.admission.is_locked_out {
+        return can_be_stopped(driver, credential);
+    }
     if driver.cache().shards().is_last_good(credential) || !can_be_stopped(driver, credential) {
         return false;
     }
@@ -119,7 +123,7 @@ impl<D: Driver> FlowContext<'_, D> {
             return Some(step);
         }
         self.flow.admission.screened = Some(account);
-        if !needs_place(self.driver, &self.flow.credential, account, &record) {
+        if !needs_place(self.driver, self.flow, account, &record) {
             self.leave_queue();
         }
         None
@@ -133,7 +137,8 @@ impl<D: Driver> FlowContext<'_, D> {
         let (AccountLock::Budget(record_key), None) = (lock, &self.flow.place) else { return None };
         self.flow.protection.guess_limit()?;
         let credential = &self.flow.credential;
-        if account_of(self.driver, credential).is_some() && can_be_stopped(self.driver, credential) {
+        let is_stoppable = account_of(self.driver, credential).is_some() && can_be_stopped(self.driver, credential);
+        if is_stoppable || self.flow.admission.is_locked_out {
             return None;
         }
         // Without a login, no password is good, and the right one queues like the others.

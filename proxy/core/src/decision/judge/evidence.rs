@@ -20,6 +20,8 @@ pub(in crate::decision) struct Evidence<'a> {
     /// The last flush, also of everything, or write to the account through a member.
     pub forgotten_at: Option<Tick>,
     pub name: NameMemory,
+    /// `cache.ttlSeconds`.
+    pub ttl: Duration,
     pub now: Tick,
 }
 

@@ -34,6 +34,8 @@ pub struct AccountView<'a> {
     pub flushed_all_at: Option<Tick>,
     /// The time since the last login, which only the names know: a routine login changes no record.
     pub last_login: Option<Duration>,
+    /// `cache.ttlSeconds`.
+    pub ttl: Duration,
     pub now: Tick,
 }
 
@@ -191,6 +193,7 @@ impl<'a> AccountView<'a> {
             threshold: self.read.policy().map(|policy| policy.max_failures),
             forgotten_at: flushed.max(self.purged_at).max(self.flushed_all_at),
             name: NameMemory { has_succeeded_since_change, ..NameMemory::default() },
+            ttl: self.ttl,
             now: self.now,
         }
     }

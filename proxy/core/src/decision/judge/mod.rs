@@ -5,6 +5,7 @@
 //! password, [`GuessLimit`] says whether its source is stopped.
 
 mod budget;
+mod early_retry;
 mod evidence;
 mod forecast;
 mod limit;
@@ -15,6 +16,7 @@ mod wrong;
 use self::budget::AttemptsLeft;
 pub(super) use self::budget::Budget;
 pub(super) use self::budget::RETRY_RESERVE;
+pub(super) use self::early_retry::LEVEL_AFTER_RETRY;
 pub(super) use self::evidence::{Evidence, NameMemory, time_since_change, tries};
 pub use self::forecast::{Accepted, AccountView, Forecast, KnownPassword, Outlook};
 pub(super) use self::limit::{Guess, GuessLimit, StoppedBind, is_uncounted};
@@ -91,7 +93,7 @@ pub enum Reason {
 }
 
 pub(super) fn classify(evidence: &Evidence<'_>) -> PasswordClass {
-    if evidence.is_refused_by_name() || evidence.valid_failure().is_some() {
+    if (evidence.is_refused_by_name() || evidence.valid_failure().is_some()) && !evidence.deserves_retry() {
         PasswordClass::Wrong
     } else if evidence.is_good() {
         PasswordClass::Good

@@ -7,7 +7,7 @@ use super::evidence::{Evidence, NameMemory};
 use super::forecast::{AccountView, UNKNOWN_PASSWORD, UNKNOWN_SOURCE};
 use super::limit::StoppedSources;
 use crate::account::decide::{self, CurrentVersion, RememberedFailure, RetryDecision};
-use crate::account::{PasswordVersion, TIMESTAMP_ROUNDING};
+use crate::account::{AccountState, PasswordVersion, TIMESTAMP_ROUNDING};
 use crate::decision::accounts::Found;
 use crate::store::PasswordTag;
 use crate::store::record::SourceTag;
@@ -81,7 +81,13 @@ impl AccountView<'_> {
             (None, _) if cached.is_live => RetryDecision::Refuse,
             (None, _) => RetryDecision::Retry,
         };
-        if decision.refuses() {
+        // A bind at a locked account skips the cache.
+        if self.read.state().is_some_and(AccountState::checks_no_password) {
+            return NextTry::Forwarded;
+        }
+        let deserves_retry = |(password, _): &(PasswordTag, SourceTag)| self.evidence(*password, None).deserves_retry();
+        let may_get_retry = failure.is_some() && self.candidates(sent_at).iter().any(deserves_retry);
+        if decision.refuses() && !may_get_retry {
             return NextTry::Refused;
         }
         let judged = |(password, source)| {

@@ -3,11 +3,13 @@
 mod bind;
 mod budget;
 mod bursts;
+mod early_retry;
 mod failed_reads;
 mod forecast;
 mod guess_count;
 mod guess_limit;
 mod guess_queue;
+mod lockout;
 mod owner;
 mod parallel;
 mod site;

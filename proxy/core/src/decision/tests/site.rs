@@ -185,6 +185,7 @@ impl Site {
             purged_at,
             flushed_all_at: self.cache.shards().flushed_all().tick(),
             last_login,
+            ttl: self.cache.ttl(),
             now: self.now,
         })
     }

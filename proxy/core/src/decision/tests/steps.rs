@@ -29,7 +29,7 @@ fn a_good_password_is_sent_without_a_read_until_something_has_failed() {
     assert_eq!([site.bind("a", "right"), site.bind("a", "right")], ["slot/1 glance send", "slot/3 send"]);
 
     let mut site = after_login(Site::reading(OpenLdap, 5));
-    site.guesses(2);
+    site.guess(2);
     assert_eq!((site.bind("a", "right").as_str(), site.last.account_to_pin), ("send", None));
 }
 
@@ -190,7 +190,7 @@ fn a_counter_that_is_late_is_read_twice_more() {
         (Site::soft(DirectoryServer389, 5), &[0]),
         (Site { counts: false, ..Site::soft(OpenLdap, 5) }, &[0]),
         (Site { counts: false, ..Site::reading(DirectoryServer389, 5) }, &[0]),
-        (Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) }, &[]),
+        (Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) }, &[0]),
     ] {
         let mut site = site;
         site.bind("a", "guess");
@@ -274,7 +274,7 @@ fn neither_a_rename_nor_a_third_password_passes_for_a_flush() {
     let renamed: fn(&mut Site) = |site| {
         (site.found, site.right) = (Some(Found::Nobody), "nothing");
         site.bind("a", "right");
-        (site.found, site.right, site.state.lock) = (None, "nothing", Lock::Permanent);
+        site.found = None;
         site.wait(3.0);
         site.bind("a", "right");
     };

@@ -34,8 +34,12 @@ fn with(edit: fn(&mut Site)) -> impl Fn() -> Site {
 }
 
 #[test]
-fn a_counted_failure_holds_for_a_day() {
-    assert_eq!(sent_after(with(|_| {}), "old", [0.0, DAY - 1.0, DAY + 1.0]), [false, false, true]);
+fn a_counted_failure_holds_for_a_day_after_its_one_retry() {
+    let retried = with(|site| {
+        assert!(site.sends(1, "old"));
+        site.wait(TTL);
+    });
+    assert_eq!(sent_after(retried, "old", [0.0, DAY - 1.0, DAY + 1.0]), [false, false, true]);
 }
 
 #[test]
@@ -45,11 +49,7 @@ fn a_refusal_during_a_lock_is_not_remembered() {
 
 #[test]
 fn a_failure_holds_only_for_its_ttl_if_the_password_could_become_right_unnoticed() {
-    let edits: [fn(&mut Site); 3] = [
-        |site| site.counts = false,
-        |site| site.state.changed = PasswordChange::Never,
-        |site| site.state.is_edited_since_failure = true,
-    ];
+    let edits: [fn(&mut Site); 2] = [|site| site.counts = false, |site| site.state.changed = PasswordChange::Never];
     for edit in edits {
         assert_eq!(sent_after(with(edit), "old", [TTL - 1.0, TTL + 1.0]), [false, true]);
     }

@@ -199,6 +199,19 @@ impl EventKind {
         }
     }
 
+    /// Returns true for a failure that has come from the state file without its password. It stays at this member:
+    /// the others have the original or a blank of their own, and would count the failure twice.
+    pub(in crate::store) fn is_blank(&self) -> bool {
+        matches!(self, Self::Failed(failed) if failed.presented.password.is_blank())
+    }
+
+    /// Returns true if this is a blank of `original`. Their times may differ, because restoring a file shifts them.
+    pub(super) fn is_blank_of(&self, original: &Self) -> bool {
+        let (Self::Failed(one), Self::Failed(other)) = (self, original) else { return false };
+        let key = |it: &FailedAttempt| (it.presented.source, it.presented.version, it.spent);
+        self.is_blank() && !original.is_blank() && key(one) == key(other)
+    }
+
     pub(in crate::store) fn is_held_back(&self) -> bool {
         matches!(self, Self::HeldBack { .. })
     }

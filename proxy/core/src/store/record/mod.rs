@@ -52,6 +52,9 @@ impl Record {
 
     /// Returns false if the record has this event, or later ones in its place.
     fn add(&mut self, new: AccountEvent) -> bool {
+        if matches!(new.kind, EventKind::Failed(_)) && !self.settle_blanks(&new.kind) {
+            return false;
+        }
         let part =
             if new.kind.is_held_back() { self.parts().0.len()..self.events.len() } else { 0..self.parts().0.len() };
         let rivals =
@@ -71,6 +74,21 @@ impl Record {
             self.events.partition_point(|event| (event.kind.is_held_back(), *event) < (new.kind.is_held_back(), new)),
             new,
         );
+        true
+    }
+
+    /// Keeps a blank failure from repeating or displacing a real one. Returns false if `new` must not be added.
+    fn settle_blanks(&mut self, new: &EventKind) -> bool {
+        let is_full = self.failures().count() >= new.limit();
+        if new.is_blank() {
+            return !is_full && !self.without_held_back().any(|event| new.is_blank_of(&event.kind));
+        }
+        let is_known = self.without_held_back().any(|event| event.kind.has_subject_of(new));
+        let twin = self.without_held_back().position(|event| event.kind.is_blank_of(new));
+        let in_the_way = self.without_held_back().position(|event| is_full && event.kind.is_blank());
+        if let Some(place) = twin.or(in_the_way).filter(|_| !is_known) {
+            self.events.remove(place);
+        }
         true
     }
 

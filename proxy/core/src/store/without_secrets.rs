@@ -1,0 +1,107 @@
+//! Reduces saved facts to those that may be written to a disk.
+//!
+//! A backup usually has the hashing key too, and the hashes are fast. So the disk gets no hash of a password that is
+//! correct, or that is one typo away from it. It keeps the failures that a device repeats, counts, blocks, and flushes.
+
+use super::cache::BindCache;
+use super::fact::{Fact, FailureFact, NameFacts};
+use super::key::{PasswordDigest, PasswordTag};
+use super::merge::FailureStatus;
+use super::record::{AccountEvent, AccountFact, EventKind, FailedAttempt, GuessCount, PresentedPassword, RecordKey};
+use super::saved::Saved;
+use super::ttl::EventTime;
+use crate::account::decide;
+
+impl<W> BindCache<W> {
+    /// Returns the part of these facts that `cache.stateFile` may contain.
+    pub fn without_secrets(&self, part: Saved) -> Saved {
+        let mut serial = 0_u16;
+        let reduce = |fact| match fact {
+            Fact::Failure(failure) => self.is_old_password_of_device(&failure).then_some(Fact::Failure(failure)),
+            Fact::Name(facts) => purges_of(&facts).map(Fact::Name),
+            Fact::FlushedAll(_) => Some(fact),
+            Fact::Account(AccountFact { record_key, event }) => {
+                serial = serial.wrapping_add(1);
+                let kind = self.event_without_secrets(record_key, event, PasswordTag::blank(serial))?;
+                Some(Fact::Account(AccountFact { record_key, event: AccountEvent { kind, ..event } }))
+            }
+        };
+        Saved { facts: part.facts.into_iter().filter_map(reduce).collect(), ..part }
+    }
+
+    /// Returns true if a failure has become repeated since the last call, so that the state file lacks it.
+    pub fn take_new_repeats(&self) -> bool {
+        (0..self.shards.count()).filter(|shard| self.shards.lock_at(*shard).entries.take_new_repeat()).count() > 0
+    }
+
+    fn is_old_password_of_device(&self, failure: &FailureFact) -> bool {
+        let FailureFact { name, digest, stamp, .. } = failure;
+        let shard = self.shards.lock(name);
+        // A failure that was ended may be that of a new password which the user tried too early.
+        let is_repeated = shard.entries.is_repeated(name, digest)
+            && shard.names.status_of(name, digest, stamp.at()) == FailureStatus::Valid;
+        let is_last_login =
+            shard.names.replicated_facts(name).is_some_and(|facts| facts.successes[0].digest == digest.password());
+        drop(shard);
+        is_repeated && !(is_last_login && self.may_still_be_correct(failure))
+    }
+
+    /// Returns true if the password of the name's last login may only have met an outage of the password backend.
+    fn may_still_be_correct(&self, failure: &FailureFact) -> bool {
+        let record = self.record_key_of(failure.name).map(|record_key| self.record(record_key));
+        match record.and_then(|record| record.version_of_last_success()) {
+            Some(then) => failure.password_version.is_none_or(|version| decide::is_same(version, then)),
+            None => self.suspects_outage(),
+        }
+    }
+
+    fn event_without_secrets(
+        &self,
+        record_key: RecordKey,
+        event: AccountEvent,
+        blank: PasswordTag,
+    ) -> Option<EventKind> {
+        let record = self.record(record_key);
+        let is_before_login = record.last_success() > Some(event.at);
+        match event.kind {
+            // A login restarts the count of guesses. Without a trace of it, the earlier guesses would count again.
+            EventKind::Succeeded { .. } => record.guess_counts().next().map(|_| EventKind::CounterReset),
+            EventKind::HeldBack { .. } => None,
+            EventKind::Failed(_) | EventKind::Changed(_) | EventKind::HoldBegan { .. } if is_before_login => None,
+            EventKind::Failed(failed) => {
+                let presented = PresentedPassword { password: blank, ..failed.presented };
+                Some(EventKind::Failed(FailedAttempt { presented, ..failed }))
+            }
+            // The lowest tag, so that the original wins when the two events meet.
+            EventKind::Guesses(count) => {
+                Some(EventKind::Guesses(GuessCount { last_password: PasswordTag(0), ..count }))
+            }
+            EventKind::LoggedInAs(_)
+            | EventKind::Named(_)
+            | EventKind::HoldBegan { .. }
+            | EventKind::ChangedUnseen(_)
+            | EventKind::FailuresForgotten
+            | EventKind::Changed(_)
+            | EventKind::PreventedLock(_)
+            | EventKind::GuessingSource(_)
+            | EventKind::CounterReset
+            | EventKind::RefusedAtLock => Some(event.kind),
+        }
+    }
+}
+
+/// Returns the facts that void failures, which may still be in the file of a member that is down.
+fn purges_of(facts: &NameFacts) -> Option<NameFacts> {
+    // Without its exception, the purge must end before the attempt that it spares.
+    let others_purged = match facts.others_purged.tick() {
+        Some(at) if facts.others_except != PasswordDigest::NONE => EventTime::before(at),
+        Some(_) | None => facts.others_purged,
+    };
+    let nothing = NameFacts::nothing(facts.name);
+    let purges = match facts.flushed_at() {
+        Some(_) => NameFacts { purged: facts.purged, ..nothing },
+        // On its own, a purge that stands in for displaced facts would pass for a flush.
+        None => NameFacts { others_purged: others_purged.max(facts.purged), ..nothing },
+    };
+    (purges != nothing).then_some(purges)
+}

@@ -1,0 +1,95 @@
+//! What the proxy must not allow unless the administrator has asked for it.
+
+use std::process::Command;
+
+use bindproxy::codec::code::{INSUFFICIENT_ACCESS_RIGHTS, INVALID_CREDENTIALS, SUCCESS};
+use bindproxy::proxy_protocol::{Ends, header};
+use bindproxy_tests::guessing::{self, RIGHT, Site};
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::proxy::{Configuration, PATIENT, binary};
+use bindproxy_tests::request::{self, Scope};
+use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::{ports, process};
+
+#[test]
+fn a_remote_anonymous_client_does_not_get_the_access_of_the_proxys_host() {
+    let slapd = Slapd::shared();
+    let dn = slapd.add_user("read-by-address", RIGHT);
+    let search = |base: &str| request::search(base, Scope::Base, &request::present("objectClass"), &["cn"], 0);
+    for (upstream, more, expected) in [
+        (slapd.endpoint(), "", INSUFFICIENT_ACCESS_RIGHTS),
+        (slapd.unix(), "", INSUFFICIENT_ACCESS_RIGHTS),
+        (slapd.endpoint(), "insecureAllowAnonymous: true", SUCCESS),
+    ] {
+        let address = ports::free_address();
+        let balancer = "proxyProtocol: {mode: V2, trustedCIDRs: [127.0.0.0/8]}";
+        let proxy = Configuration::default()
+            .upstream("directory", &upstream, more)
+            .listener(&format!("name: lb, address: '{address}', {balancer}"))
+            .section("searchCache", &format!("rules: [{{name: all, base: '{SUFFIX}', ttlSeconds: 600}}]"))
+            .start();
+        // A local client fills the search cache.
+        assert_eq!(proxy.endpoint().connect().try_code(&search(&dn)), Some(SUCCESS));
+        let mut remote = Endpoint::tcp(address).connect();
+        let ends = Ends { client: "192.0.2.7:1234".parse().unwrap(), server: "192.0.2.1:389".parse().unwrap() };
+        remote.send(&header(Some(ends)));
+        assert_eq!([remote.try_code(&search("")), remote.try_code(&search(&dn))], [Some(SUCCESS), Some(expected)]);
+        assert_eq!((remote.bind(&dn, RIGHT), remote.try_code(&search(&dn))), (SUCCESS, Some(SUCCESS)));
+    }
+}
+
+#[test]
+fn a_password_that_was_typed_as_a_name_is_not_shown() {
+    let site = Site::start(&Settings::default());
+    let configuration = Configuration::in_front_of(&site.slapd.endpoint()).section("upstreamPolicy", PATIENT);
+    let proxy = guessing::start(&configuration.section("directory", ""));
+    for dn in [Slapd::dn("Tr0ub4dor"), site.add_account("alice")] {
+        assert_eq!([(); 4].map(|()| login(&proxy.endpoint(), &dn, "alice")), [INVALID_CREDENTIALS; 4]);
+    }
+    for command in [&["offenders"][..], &["offenders", "--output=json"], &["report"], &["explain", "Tr0u"]] {
+        let (_, shown) = process::outcome(Command::new(binary()).args(command).args(["--admin", &proxy.admin_url()]));
+        assert!(!shown.to_lowercase().contains("tr0ub4dor"), "{shown}");
+        assert!(command[0] != "offenders" || (shown.contains("alice") && shown.contains('~')), "{shown}");
+    }
+}
+
+#[test]
+fn the_process_writes_no_core_dump() {
+    let proxy = Configuration::in_front_of(&Slapd::shared().endpoint()).start();
+    let read = |file: &str| std::fs::read_to_string(format!("/proc/{}/{file}", proxy.process().id())).unwrap();
+    let limits = read("limits");
+    let core = limits.lines().find_map(|line| line.strip_prefix("Max core file size")).unwrap();
+    assert_eq!(core.split_whitespace().collect::<Vec<_>>(), ["0", "0", "bytes"]);
+    assert_eq!(read("coredump_filter").trim(), "00000000");
+}
+
+mod slow {
+    use super::*;
+
+    /// Needs root, to become another user.
+    #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
+    fn without_a_token_or_a_login_only_root_and_the_proxys_own_user_get_in() {
+        let page = ports::free_address();
+        let proxy = Configuration::in_front_of(&Slapd::shared().endpoint())
+            .section("statusPage", &format!("address: '{page}'"))
+            .start();
+        let status = |user: &str, url: &str| {
+            let mut command = Command::new("setpriv");
+            command
+                .args([&format!("--reuid={user}"), "curl", "-q", "--silent", "--insecure", "--noproxy", "*"])
+                .current_dir("/");
+            command.args(["--output", "/dev/null", "--write-out", "%{http_code}", url]);
+            process::run(&mut command)
+        };
+        let admin = proxy.admin_address();
+        for (url, for_others) in [
+            (format!("http://{admin}/api/v1/offenders"), "403"),
+            (format!("https://{page}/status"), "403"),
+            (format!("http://{admin}/metrics"), "200"),
+        ] {
+            assert_eq!(["root", "nobody"].map(|user| status(user, &url)), ["200", for_others], "{url}");
+        }
+    }
+}

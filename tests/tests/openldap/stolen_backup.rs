@@ -1,0 +1,198 @@
+//! What a copy of the state file and its key gives away, and what survives a reboot.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
+use bindproxy::server::state_file::format;
+use bindproxy_core::store::record::{EventKind, RecordKey};
+use bindproxy_core::store::{Fact, HashKey, Keys, LdapVersion};
+use bindproxy_core::time::Tick;
+use bindproxy_tests::guessing::{self, GUESSER, OWNER, RIGHT, Site, login_from};
+use bindproxy_tests::lab::credentials::new_hash_key;
+use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::reading::ask;
+use bindproxy_tests::request::Change;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::Settings;
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+struct Host {
+    site: Site,
+    files: Scratch,
+    /// systemd's runtime directory.
+    memory: tempfile::TempDir,
+    key: [u8; 32],
+}
+
+impl Host {
+    fn start() -> Self {
+        let (files, key) = (Scratch::new("backup"), new_hash_key());
+        files.write("key", key);
+        Self { site: Site::start(&Settings::default()), files, memory: tempfile::tempdir_in("/dev/shm").unwrap(), key }
+    }
+
+    fn configuration(&self) -> Configuration {
+        let cache =
+            format!("keyFile: {}, stateFile: {}", self.files.join("key").display(), self.state_file().display());
+        self.site.soft_lockout("").section("cache", &cache).variable("RUNTIME_DIRECTORY", self.memory.path())
+    }
+
+    fn proxy(&self) -> Proxy {
+        guessing::start(&self.configuration())
+    }
+
+    fn state_file(&self) -> PathBuf {
+        self.files.join("failures")
+    }
+
+    fn reboot(&self) {
+        for folder in std::fs::read_dir(self.memory.path()).unwrap() {
+            std::fs::remove_dir_all(folder.unwrap().path()).unwrap();
+        }
+    }
+
+    /// Returns true if any hash in the state file lets an attacker confirm this password.
+    fn reveals(&self, dn: &str, password: &str) -> bool {
+        let Ok(contents) = std::fs::read(self.state_file()) else { return false };
+        let facts = format::open(&contents, &[&self.key], Tick(0).after(Duration::from_secs(1 << 33))).unwrap().facts;
+        let keys = Keys::new(&HashKey::from_bytes(self.key), None, true);
+        let login = keys.credential(LdapVersion::V3, dn.as_bytes(), password.as_bytes());
+        let of_name = login.digest.password();
+        let is_its_tag = |record: RecordKey, tag| keys.password_tags(&record.octets(), password.as_bytes()).has(tag);
+        let account = facts.iter().find_map(|fact| match fact {
+            Fact::Account(it) if it.event.kind == EventKind::LoggedInAs(login.name) => Some(it.record_key),
+            _ => None,
+        });
+        facts.iter().any(|fact| match fact {
+            Fact::Failure(failure) => failure.digest.password() == of_name,
+            Fact::Name(name) => name.successes.iter().any(|it| it.digest == of_name) || name.others_except == of_name,
+            Fact::FlushedAll(_) => false,
+            Fact::Account(it) if account.is_some_and(|account| account != it.record_key) => false,
+            Fact::Account(it) => match it.event.kind {
+                EventKind::Succeeded { password, .. } => is_its_tag(it.record_key, password),
+                EventKind::Failed(failed) => is_its_tag(it.record_key, failed.presented.password),
+                EventKind::HeldBack { presented, .. } => is_its_tag(it.record_key, presented.password),
+                EventKind::Guesses(count) => is_its_tag(it.record_key, count.last_password),
+                _ => false,
+            },
+        })
+    }
+}
+
+fn stop(mut proxy: Proxy) {
+    proxy.terminate();
+    assert!(proxy.wait(PATIENCE).success());
+}
+
+fn is_known_good(proxy: &Proxy, user: &str) -> bool {
+    ask(proxy, user).1["knownGood"] == true
+}
+
+#[test]
+fn the_disk_has_no_hash_of_a_correct_password_or_a_typo() {
+    let host = Host::start();
+    let (site, proxy) = (&host.site, host.proxy());
+    let front = proxy.endpoint();
+    let plain = site.add_known_account("plain", &front);
+    assert_eq!([(); 2].map(|()| login(&front, &plain, "rihgt")), [INVALID_CREDENTIALS; 2]);
+
+    let throttled = site.add_account("throttled");
+    guessing::guess(&front, &throttled, 0..3);
+    assert_eq!(login_from(GUESSER, &front, &throttled, RIGHT), INVALID_CREDENTIALS);
+
+    let early = site.add_known_account("early", &front);
+    let other_name = early.replace("uid=", "userid=");
+    for name in [&early, &other_name] {
+        assert_eq!([(); 4].map(|()| login(&front, name, "next")), [INVALID_CREDENTIALS; 4]);
+    }
+    site.slapd.modify(&early, &[(Change::Replace, "userPassword", &[b"next"])]);
+    wait::until_true("the new password", PATIENCE, || login_from(OWNER, &front, &early, "next") == SUCCESS);
+
+    // The phone comes last, so the write that has its password has everything else too.
+    assert_eq!([(); 3].map(|()| login(&front, &plain, "phone")), [INVALID_CREDENTIALS; 3]);
+    wait::until_true("a write", 8 * PATIENCE, || host.reveals(&plain, "phone"));
+    let secrets = [
+        (&plain, RIGHT),
+        (&plain, "rihgt"),
+        (&throttled, RIGHT),
+        (&early, RIGHT),
+        (&early, "next"),
+        (&other_name, "next"),
+    ];
+    assert_eq!(secrets.map(|(dn, password)| host.reveals(dn, password)), [false; 6], "while the proxy runs");
+    stop(proxy);
+    assert_eq!(secrets.map(|(dn, password)| host.reveals(dn, password)), [false; 6], "after it has stopped");
+}
+
+#[test]
+fn a_restart_keeps_everything_and_reboots_keep_old_passwords_and_blocks() {
+    let host = Host::start();
+    let (site, proxy) = (&host.site, host.proxy());
+    let [alice, attacked] = ["alice", "attacked"].map(|user| site.add_known_account(user, &proxy.endpoint()));
+    assert_eq!(login(&proxy.endpoint(), &alice, "typo"), INVALID_CREDENTIALS);
+    assert_eq!([(); 3].map(|()| login(&proxy.endpoint(), &alice, "phone")), [INVALID_CREDENTIALS; 3]);
+    guessing::guess(&proxy.endpoint(), &attacked, 0..30);
+    stop(proxy);
+
+    let proxy = host.proxy();
+    assert_eq!(login(&proxy.endpoint(), &alice, "typo"), INVALID_CREDENTIALS);
+    assert!(is_known_good(&proxy, "alice"));
+    stop(proxy);
+    // Nothing repeats the old password in between.
+    for _ in 0..2 {
+        host.reboot();
+        stop(host.proxy());
+    }
+    host.reboot();
+    let proxy = host.proxy();
+    assert_eq!(login(&proxy.endpoint(), &alice, "phone"), INVALID_CREDENTIALS);
+    assert_eq!((site.slapd.failures(&alice), is_known_good(&proxy, "alice")), (2, false));
+    guessing::assert_stopped(&site.slapd, GUESSER, &proxy.endpoint(), &attacked);
+}
+
+#[test]
+fn the_copy_in_memory_belongs_to_one_state_file() {
+    let host = Host::start();
+    stop(host.proxy());
+    let backup = std::fs::read(host.state_file()).unwrap();
+    for (user, restored) in [("deleted", None), ("restored", Some(&backup))] {
+        let proxy = host.proxy();
+        host.site.add_known_account(user, &proxy.endpoint());
+        stop(proxy);
+        match restored {
+            None => std::fs::remove_file(host.state_file()).unwrap(),
+            Some(backup) => std::fs::write(host.state_file(), backup).unwrap(),
+        }
+        assert!(!is_known_good(&host.proxy(), user));
+    }
+}
+
+mod slow {
+    use bindproxy_tests::releases;
+
+    use super::*;
+
+    #[test]
+    #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
+    fn the_file_of_each_release_opens_completely_and_loses_its_secrets_at_the_start() {
+        for release in releases::all() {
+            let host = Host::start();
+            let proxy = guessing::start(&host.configuration().program(&release.binary()));
+            let dn = host.site.add_known_account("alice", &proxy.endpoint());
+            assert_eq!(login(&proxy.endpoint(), &dn, "typo"), INVALID_CREDENTIALS);
+            stop(proxy);
+            assert!(host.reveals(&dn, RIGHT) && host.reveals(&dn, "typo"));
+            std::fs::copy(host.state_file(), host.files.join("failures.restored")).unwrap();
+
+            let proxy = host.proxy();
+            assert!(!host.reveals(&dn, RIGHT) && !host.reveals(&dn, "typo"));
+            assert!(!host.files.join("failures.restored").exists());
+            stop(proxy);
+            let proxy = host.proxy();
+            assert_eq!(login(&proxy.endpoint(), &dn, "typo"), INVALID_CREDENTIALS);
+            assert_eq!((host.site.slapd.failures(&dn), is_known_good(&proxy, "alice")), (1, true));
+        }
+    }
+}
