@@ -148,6 +148,15 @@ impl Kind {
         }
     }
 
+    /// Returns true if the end of a lockout stays in the entry after a reset, so that only the threshold tells whether
+    /// the account is locked.
+    pub(crate) fn keeps_end_of_lockout(self) -> bool {
+        match self {
+            Self::DirectoryServer389 => true,
+            Self::OpenLdap | Self::OpenDj | Self::FreeIpa | Self::ActiveDirectory => false,
+        }
+    }
+
     /// Returns true if an outage of a password backend, such as saslauthd, looks like an incorrect password.
     pub(crate) fn hides_backend_outages(self) -> bool {
         match self {

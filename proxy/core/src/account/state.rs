@@ -171,6 +171,13 @@ impl AccountState {
         self.lock.is_in_force() || (is_barred && self.directory.ignores_passwords_while_barred())
     }
 
+    /// Returns true if the entry looks locked only under an assumed threshold.
+    pub(crate) fn is_lock_assumed(&self) -> bool {
+        self.lock.is_in_force()
+            && self.directory.keeps_end_of_lockout()
+            && !matches!(self.policy, AccountPolicy::Own(_))
+    }
+
     /// Returns true if a change of the password would change [`Self::password_version`].
     pub(crate) fn shows_changes(&self) -> bool {
         match self.changed {

@@ -232,6 +232,8 @@ impl Accounts {
             },
         };
         match read.state() {
+            // The directory's response has to confirm it first. Otherwise, an old password would fail once more.
+            Some(state) if state.is_lock_assumed() && self.locked.since(state.account, now).is_none() => {}
             Some(state) if state.checks_no_password() => self.locked.note(state.account, now),
             Some(state) => self.locked.remove(state.account),
             None => {}

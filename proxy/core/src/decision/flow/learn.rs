@@ -87,6 +87,11 @@ impl<D: Driver> FlowContext<'_, D> {
         let retention = self.retention(&answered);
         let mut settled = self.cache.settle_by_state(lease, outcome, retention, self.now);
         let class = settled.class;
+        if let Some(state) =
+            sent.state().filter(|it| it.is_lock_assumed() && class == Some(VerdictClass::NotAboutPassword))
+        {
+            self.accounts.locked.note(state.account, self.now);
+        }
         if class.is_some_and(VerdictClass::is_wrong) && settled.effects.is_empty() {
             // An identical bind was in flight too, and its failure is already stored. `Enforce` would have let this one
             // wait for that answer, so shadow mode counts it as refused.

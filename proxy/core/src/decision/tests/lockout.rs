@@ -117,3 +117,13 @@ fn without_account_state_failures_before_the_last_login_are_no_sign_of_a_lockout
     site.change("new");
     assert!(site.sends(1, "right") && site.sends(1, "new"));
 }
+
+#[test]
+fn a_lockout_that_rests_on_an_assumed_threshold_does_not_bypass_the_cache() {
+    let mut site = Site::reading(DirectoryServer389, 5);
+    site.state.policy = crate::account::AccountPolicy::Unknown;
+    assert!(site.sends(1, "old"));
+    lock(&mut site);
+    site.wait(5.0);
+    assert_eq!([(); 2].map(|()| site.sends(1, "old")), [false; 2]);
+}
