@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fs, slice};
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use bindproxy::clock::Clock;
+use bindproxy::cluster::clock::ClusterClock;
 use bindproxy::server::state_file::format;
 use bindproxy_core::store::{
     Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, Origin, Role, Saved, Stamp, Verdict,
 };
-use bindproxy_core::time::Tick;
 use bindproxy_testkit::cluster::Cluster;
 
 use super::figure::{Figure, Target, number};
-use super::metrics::wait_until_ready;
+use super::metrics::{metric, wait_until_ready};
 use super::running::Running;
 use super::systems::{self, Behind};
 use super::works::Bench;
@@ -25,6 +25,7 @@ use crate::process;
 const ACCOUNTS: usize = 40_000;
 /// The default of `cache.maxEntries`.
 const FAILURES: usize = 1_000_000;
+const READ_DEADLINE: Duration = Duration::from_secs(60);
 /// Longer than the pause between two writes of a file of this size.
 const WRITE_TIME: Duration = Duration::from_secs(8);
 
@@ -84,7 +85,12 @@ impl Bench {
         for (role, sections) in [("standalone", standalone), ("member", member.sections(&saving))] {
             fs::write(&file, &contents)?;
             let proxy = systems::bindproxy_with(yard, "bindproxy", false, behind, &sections)?;
-            wait_until_ready(slice::from_ref(&proxy))?;
+            let began = Instant::now();
+            // The shards fill unevenly, so the fullest drop a few.
+            while metric(&proxy, "bindproxy_cache_entries", &[]) < Some(0.95 * FAILURES as f64) {
+                ensure!(began.elapsed() < READ_DEADLINE, "the {role} proxy does not restore its failures");
+                sleep(Duration::from_millis(100));
+            }
             sleep(WRITE_TIME);
             let Memory { resident, peak } = Memory::of(proxy);
             let what = format!("peak RSS while reading a million failures / RSS afterward, {role}");
@@ -97,7 +103,7 @@ impl Bench {
 
 fn file_with_failures(key: &[u8; 32]) -> Result<Vec<u8>> {
     let keys = Keys::new(&HashKey::from_bytes(*key), None, true);
-    let now = Tick(0).after(Clock::start().since_1970());
+    let now = ClusterClock::alone(Clock::start()).host_time();
     let verdict = Arc::new(Verdict::invalid_credentials());
     let failure = |number: usize| {
         let Credential { name, digest, .. } =
