@@ -114,13 +114,11 @@ mod slow {
 
         // The last digit of its short hash chooses the table of a name, and 2,048 addresses of another name fill that.
         let table = |of: &serde_json::Value| of["shortHash"].as_str().unwrap().chars().last();
-        let listed: serde_json::Value =
-            serde_json::from_str(&run(&proxy, &["offenders", "--limit", "1000", "-o", "json"])).unwrap();
         for wanted in ["guessed", "slipped"].map(|user| table(&ask(&proxy, user).1)) {
-            let is_neighbour = |row: &&serde_json::Value| table(row) == wanted && row["name"] != guessed;
-            let name = listed["offenders"].as_array().unwrap().iter().find(is_neighbour).unwrap()["name"].as_str();
+            let mut busy = (0..1_100).map(|number| Slapd::dn(&format!("busy-{number}")));
+            let name = busy.find(|name| table(&ask(&proxy, name).1) == wanted).unwrap();
             for [high, low] in (1..=2_100_u16).map(u16::to_be_bytes) {
-                assert_eq!(login_from([127, 9, high, low].into(), &proxy.endpoint(), name.unwrap(), "wrong"), 49);
+                assert_eq!(login_from([127, 9, high, low].into(), &proxy.endpoint(), &name, "wrong"), 49);
             }
         }
         fail(&slipped, 1);
