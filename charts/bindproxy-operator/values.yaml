@@ -219,7 +219,8 @@ grafanaDashboard:
 sidecarInjection:
   # -- Injects the proxy into labeled pods as a native sidecar, using admission policies. Requires Kubernetes 1.36 or
   # later, or 1.34 or 1.35 with the beta API enabled. Of the other `sidecarInjection` values, only `failurePolicy`
-  # applies to a BindProxy with `mode: Sidecar`.
+  # applies to a BindProxy with `mode: Sidecar`. The policies remain after you disable this value or uninstall the
+  # release.
   enabled: false
   # -- The namespace label that enables injection when its value is `enabled`.
   namespaceLabel: bindproxy.io/inject
@@ -257,7 +258,7 @@ bindProxies: {}
 tests:
   # -- Creates the pods for `helm test`. Each pod reads the root DSE of a directory server through the proxies.
   enabled: true
-  # -- Additional proxies for `helm test` to check without TLS, each as `HOST:PORT`, such as `corp.mail.svc:389`.
+  # -- Additional proxies for `helm test` to check without TLS, each as `HOST:PORT`, such as `legacy.mail.svc:389`.
   ldap: []
 
 # -- Additional objects to create, given as maps or strings. Helm templates in them are evaluated.
