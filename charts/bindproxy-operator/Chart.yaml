@@ -50,6 +50,8 @@ annotations:
         upstreams:
         - name: dc1
           host: dc1.corp.example
+        # Create this Secret with the keys username (a service account's bind DN) and password.
+        directory: {credentialsSecretRef: {name: corp-reader}}
         cache:
           ttlSeconds: 900
   artifacthub.io/changes: |

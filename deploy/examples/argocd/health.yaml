@@ -6,7 +6,7 @@ data:
     local health = {status = "Progressing", message = "not reconciled yet"}
     local status = obj.status or {}
     if status.observedGeneration ~= obj.metadata.generation then return health end
-    -- Ready does not depend on the directory. The pods still use a server that reports one of these reasons.
+    -- A directory outage does not affect Ready. The pods still use a server that reports one of these reasons.
     local used = {HeldByClients = true, DatabaseUnavailable = true, EntriesMissing = true, LoginsFail = true}
     local down = 0
     for _, upstream in ipairs(status.upstreams or {}) do

@@ -16,6 +16,8 @@ spec:
   upstreams:
   - name: dc1
     host: dc1.corp.example
+  # Create this Secret with the keys username (a service account's bind DN) and password, as in minimal.yaml.
+  directory: {credentialsSecretRef: {name: corp-reader}}
   limits:
     maxConnectionAgeSeconds: 3600   # moves clients to new pods; can fail a login in pooling clients such as Keycloak
 ---

@@ -1,5 +1,5 @@
 # A mail server and a VPN, each with one listener for new addresses and one for familiar addresses.
-# See docs/familiar-addresses.md. docs/going-live-kubernetes.md creates the Secrets and the ConfigMap.
+# See docs/familiar-addresses.md. docs/going-live-kubernetes.md creates the Secret and the ConfigMap.
 apiVersion: bindproxy.io/v1alpha1
 kind: BindProxy
 metadata: {name: corp}
@@ -17,7 +17,6 @@ spec:
   - {name: VPN from familiar addresses, listeners: [vpn-familiar]}
   softLockout: {reserve: 2}
   lockoutPolicy: {maxFailures: 5, windowSeconds: 1800, lockoutSeconds: 1800}    # your directory's default policy
-  serverTLS: {secretRef: {name: corp-tls}}
   upstreams:
   - {name: ldap1, host: ldap1.example.org, port: 636, tls: {ca: {kind: ConfigMap, name: corp-ca}}}
   directory: {credentialsSecretRef: {name: corp-reader}}

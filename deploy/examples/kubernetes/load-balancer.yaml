@@ -13,6 +13,8 @@ spec:
   upstreams:
   - name: dc1
     host: dc1.corp.example
+  # Create this Secret with the keys username (a service account's bind DN) and password, as in minimal.yaml.
+  directory: {credentialsSecretRef: {name: corp-reader}}
   listeners:
   - name: balanced
     port: 636
@@ -25,8 +27,8 @@ spec:
     port: 1636
     tls: LDAPS
   serverTLS:
-    secretRef:
-      name: corp-ldaps          # see tls-secret.yaml
+    dnsNames:
+    - ldap.corp.example         # the load balancer's name, which the operator adds to its certificate
   service:
     type: LoadBalancer
     loadBalancerSourceRanges:

@@ -11,6 +11,8 @@ spec:
   upstreams:
   - name: dc1
     host: dc1.corp.example
+  # Create this Secret with the keys username (a service account's bind DN) and password, as in minimal.yaml.
+  directory: {credentialsSecretRef: {name: corp-reader}}
   monitoring:
     podMonitor:
       enabled: true

@@ -10,6 +10,8 @@ spec:
   upstreams:
   - name: dc1
     host: dc1.corp.example
+  # Create this Secret with the keys username (a service account's bind DN) and password, as in minimal.yaml.
+  directory: {credentialsSecretRef: {name: corp-reader}}
   networkPolicy:
     enabled: true
     upstreamCIDRs:              # network policies do not support host names

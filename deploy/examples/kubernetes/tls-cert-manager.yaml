@@ -18,10 +18,8 @@ spec:
   upstreams:
   - name: dc1
     host: dc1.corp.example
-  listeners:
-  - name: ldaps
-    port: 636
-    tls: LDAPS
+  # Create this Secret with the keys username (a service account's bind DN) and password, as in minimal.yaml.
+  directory: {credentialsSecretRef: {name: corp-reader}}
   serverTLS:
     certManager:
       issuerRef:

@@ -1,5 +1,4 @@
-# TLS with your own certificate from a Secret: LDAPS on port 636, and StartTLS on port 389, which rejects
-# cleartext requests.
+# LDAPS on port 636 with your own certificate from a Secret, instead of the operator's certificate.
 #
 # Create the Secret first. To renew the certificate, run the same command again; no restart is needed:
 #
@@ -16,14 +15,8 @@ spec:
   upstreams:
   - name: dc1
     host: dc1.corp.example
-  listeners:
-  - name: ldaps
-    port: 636
-    tls: LDAPS
-  - name: ldap
-    port: 389
-    tls: StartTLS
-    requireTLS: true
+  # Create this Secret with the keys username (a service account's bind DN) and password, as in minimal.yaml.
+  directory: {credentialsSecretRef: {name: corp-reader}}
   serverTLS:
     secretRef:
       name: corp-ldaps

@@ -40,6 +40,8 @@ spec:
     priority: 1
     tls:
       ca: {kind: ConfigMap, name: corp-ca}
+  # Create this Secret with the keys username (a service account's bind DN) and password, as in minimal.yaml.
+  directory: {credentialsSecretRef: {name: corp-reader}}
   upstreamPolicy:
     strategy: Priority          # RoundRobin and LeastConnections use both servers
     connectTimeoutSeconds: 3
