@@ -23,7 +23,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch::Receiver;
 
 use crate::crd::BindProxy;
-use crate::identity::{FIELD_MANAGER, INSTANCE, MANAGED_BY, SIDECAR_LABEL};
+use crate::identity::{FIELD_MANAGER, INSTANCE, MANAGED_BY, MEMBER_LABEL, SIDECAR_LABEL};
 use crate::metrics::{Metrics, ResourceCounts};
 use crate::owned::{Owned, Watched};
 use crate::reconcile::{self, Context, ReconcileError, failure};
@@ -95,14 +95,20 @@ impl Scope<'_> {
         let (reader, bind_proxies) = self.bind_proxies(recorder);
         // The StatefulSet owns the pod, so the BindProxy is found by the label.
         let pods = self.owned::<Pod>(pods);
-        let sidecar_pods = self.labeled(sidecar_pods, SIDECAR_LABEL, sidecar_pod::reduce);
+        let sidecar_pods = self.labeled(sidecar_pods, &format!("{SIDECAR_LABEL},!{MEMBER_LABEL}"), sidecar_pod::reduce);
+        // The ConfigMap with the server CAs has no owner.
+        let config_maps = self.owned(config_maps);
         let mut owned: Vec<Trigger> = vec![
             owner_trigger(self.owned(service_accounts)),
-            owner_trigger(self.owned(config_maps)),
+            Box::new(|controller| controller.watches_stream(config_maps, |it| bind_proxy_of(&it, INSTANCE))),
             owner_trigger(self.owned(services)),
             owner_trigger(self.owned(stateful_sets)),
             owner_trigger(self.owned(pod_disruption_budgets)),
-            Box::new(|controller| controller.watches_stream(pods, |pod: Pod| bind_proxy_of(&pod, INSTANCE))),
+            Box::new(|controller| {
+                controller.watches_stream(pods, |pod: Pod| {
+                    bind_proxy_of(&pod, MEMBER_LABEL).or_else(|| bind_proxy_of(&pod, INSTANCE))
+                })
+            }),
             Box::new(|controller| {
                 controller.watches_stream(sidecar_pods, |pod: Pod| bind_proxy_of(&pod, SIDECAR_LABEL))
             }),
@@ -209,9 +215,9 @@ where
     Box::new(|controller| controller.owns_stream(stream))
 }
 
-fn bind_proxy_of(pod: &Pod, label: &str) -> Option<ObjectRef<StoredBindProxy>> {
-    let name = pod.metadata.labels.as_ref()?.get(label)?;
-    Some(ObjectRef::new(name).within(pod.metadata.namespace.as_deref()?))
+fn bind_proxy_of(object: &impl Resource, label: &str) -> Option<ObjectRef<StoredBindProxy>> {
+    let name = object.labels().get(label)?;
+    Some(ObjectRef::new(name).within(object.meta().namespace.as_deref()?))
 }
 
 /// Reports a BindProxy that cannot be parsed. The user has to correct it; it must not stop the others.

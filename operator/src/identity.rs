@@ -12,12 +12,16 @@ pub const FIELD_MANAGER: &str = "bindproxy-operator";
 /// The field manager of the status. With a shared one, an apply of the status would remove the fields of the other
 /// apply.
 pub const STATUS_FIELD_MANAGER: &str = "bindproxy-operator-status";
+/// The field manager of `status.serverTLS`, which is written before the objects that depend on it.
+pub const CERTIFICATE_FIELD_MANAGER: &str = "bindproxy-operator-certificates";
 /// The label of all objects that the operator creates. Its value is [`FIELD_MANAGER`].
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// The label that contains the name of the BindProxy.
 pub const INSTANCE: &str = "app.kubernetes.io/instance";
 /// The label by which an application's pod asks for the sidecar of the BindProxy with this name.
 pub const SIDECAR_LABEL: &str = "bindproxy.io/sidecar";
+/// The label of the pod that the operator adds to a cluster of sidecars. The admission policies skip such pods.
+pub const MEMBER_LABEL: &str = "bindproxy.io/member";
 
 const HASH_SUFFIX_DIGITS: usize = 8;
 
@@ -103,6 +107,21 @@ impl Identity {
         format!("{}-server-tls", self.name)
     }
 
+    /// Returns the name of the Secret with a server certificate that the operator has issued.
+    pub fn issued_secret(&self, id: &str) -> String {
+        format!("{}-server-{id}", self.name)
+    }
+
+    /// Returns the name of the ConfigMap with the CAs of those certificates.
+    pub fn server_ca(&self) -> String {
+        format!("{}-server-ca", self.name)
+    }
+
+    /// Returns the name of the StatefulSet that keeps the cache of sidecars while none of them runs.
+    pub fn member(&self) -> String {
+        format!("{}-member", self.name)
+    }
+
     /// Returns the ID of the pods' cluster, which is part of their certificate.
     pub fn cluster_name(&self) -> String {
         format!("{}/{}", self.namespace, self.name)
@@ -158,6 +177,11 @@ impl Identity {
             owner_references: Some(vec![self.owner_reference()]),
             ..ObjectMeta::default()
         }
+    }
+
+    /// Returns the metadata of an object that outlives the BindProxy.
+    pub fn metadata_without_owner(&self, name: String) -> ObjectMeta {
+        ObjectMeta { owner_references: None, ..self.metadata(name) }
     }
 
     pub fn owns(&self, metadata: &ObjectMeta) -> bool {

@@ -15,7 +15,7 @@ use kube::runtime::reflector::{ObjectRef, Store};
 use kube::{Resource, ResourceExt as _};
 
 use crate::crd::Mode;
-use crate::identity::{INSTANCE, Identity, SIDECAR_LABEL};
+use crate::identity::{INSTANCE, Identity, MEMBER_LABEL, SIDECAR_LABEL};
 use crate::sidecar_pod;
 
 /// The watched objects of one kind by namespace, or all under `None`.
@@ -43,6 +43,15 @@ where
 
     fn store(&self, namespace: &str) -> Option<&Store<K>> {
         self.stores.get(&Some(namespace.to_owned())).or_else(|| self.stores.get(&None))
+    }
+
+    /// Returns the objects whose `label` has the name of this BindProxy.
+    fn labeled(&self, identity: &Identity, label: &str) -> Vec<Arc<K>> {
+        let Some(store) = self.store(&identity.namespace) else { return Vec::new() };
+        store.state_filter(|object| {
+            object.meta().namespace.as_ref() == Some(&identity.namespace)
+                && object.labels().get(label) == Some(&identity.name)
+        })
     }
 
     /// Returns the object if it belongs to this BindProxy, or may be adopted by it.
@@ -89,6 +98,9 @@ pub struct Ours {
     pub pod_disruption_budget: Option<Arc<PodDisruptionBudget>>,
     pub network_policy: Option<Arc<NetworkPolicy>>,
     pub pods: Vec<Arc<Pod>>,
+    pub server_ca: Option<Arc<ConfigMap>>,
+    pub member: Option<Arc<StatefulSet>>,
+    pub member_pods: Vec<Arc<Pod>>,
 }
 
 impl Ours {
@@ -111,6 +123,9 @@ impl Owned {
             pod_disruption_budget: self.pod_disruption_budgets.get(identity, &main),
             network_policy: self.network_policies.get(identity, &main),
             pods: self.pods_of(identity),
+            server_ca: self.config_maps.get(identity, &identity.server_ca()),
+            member: self.stateful_sets.get(identity, &identity.member()),
+            member_pods: self.pods.labeled(identity, MEMBER_LABEL),
         }
     }
 
@@ -128,16 +143,14 @@ impl Owned {
 
     /// Selects pods by their labels. The observer checks that they run a proxy of this BindProxy.
     fn pods_of(&self, identity: &Identity) -> Vec<Arc<Pod>> {
-        let (watched, label, ignores_finished) = match identity.mode {
-            Mode::StatefulSet => (&self.pods, INSTANCE, false),
-            Mode::Sidecar => (&self.sidecar_pods, SIDECAR_LABEL, true),
-        };
-        let Some(store) = watched.store(&identity.namespace) else { return Vec::new() };
-        store.state_filter(|pod| {
-            pod.metadata.namespace.as_ref() == Some(&identity.namespace)
-                && pod.labels().get(label) == Some(&identity.name)
-                && !(ignores_finished && sidecar_pod::has_finished(pod))
-        })
+        match identity.mode {
+            Mode::StatefulSet => self.pods.labeled(identity, INSTANCE),
+            Mode::Sidecar => {
+                let mut pods = self.sidecar_pods.labeled(identity, SIDECAR_LABEL);
+                pods.retain(|pod| !sidecar_pod::has_finished(pod));
+                pods
+            }
+        }
     }
 
     /// Waits until all watches have synced. Returns false if one has ended.

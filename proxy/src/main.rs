@@ -115,8 +115,9 @@ fn demo(cli: &Cli, arguments: &cli::DemoArgs) -> anyhow::Result<Outcome> {
             runtime.block_on(demo::serve_directory(*listen, demo::stop_signal(), out, colours))?;
         }
         Some(cli::DemoPart::Config) => out.write_all(demo::Addresses::USUAL.configuration().as_bytes())?,
-        Some(cli::DemoPart::Login { server, password, times }) => {
-            runtime.block_on(demo::log_in(server, password, *times, out, colours))?;
+        Some(cli::DemoPart::Login { server, password, times, tls, ca }) => {
+            let tls = tls.then(|| cli::probe::ldaps(server, ca.as_deref())).transpose()?;
+            runtime.block_on(demo::log_in(server, tls.as_ref(), password, *times, out, colours))?;
         }
     }
     Ok(Outcome::Done)

@@ -785,14 +785,9 @@ spec:
                     type: integer
                 type: object
               listeners:
-                default:
-                - name: ldap
-                  port: 389
-                  proxyProtocol:
-                    mode: Disabled
-                  requireTLS: false
-                  tls: Disabled
-                description: "The ports that clients connect to. Default: one listener on port 389 without TLS."
+                description: |-
+                  The ports that clients connect to. Default: the listener `ldaps`, with LDAPS on port 636. For sidecars, it is
+                  the listener `ldap` on `127.0.0.1:3389`, without TLS.
                 items:
                   description: A port that clients connect to.
                   properties:
@@ -862,16 +857,12 @@ spec:
                       minLength: 1
                       type: string
                     requireTLS:
-                      default: false
                       description: |-
                         On a StartTLS listener, rejects cleartext requests with `confidentialityRequired` (13), so that no password is
-                        accepted over an unencrypted connection.
+                        accepted over an unencrypted connection. Required with `StartTLS`, except for sidecars, whose default is `false`.
                       type: boolean
                     tls:
-                      default: Disabled
-                      description: |-
-                        How clients use TLS on this listener: `Disabled`, `StartTLS` (clients can request TLS), or `LDAPS` (TLS from the
-                        start of the connection). A listener with `relay` accepts `Disabled` or `TLS`.
+                      description: TLS on a listener.
                       enum:
                       - Disabled
                       - StartTLS
@@ -892,13 +883,13 @@ spec:
                   type: object
                   x-kubernetes-validations:
                   - message: "requireTLS: true needs an LDAP listener that offers TLS: set tls to StartTLS or LDAPS, or remove requireTLS"
-                    rule: "!self.requireTLS || (self.tls in ['StartTLS', 'LDAPS'])"
+                    rule: "!has(self.requireTLS) || !self.requireTLS || (has(self.tls) && self.tls in ['StartTLS', 'LDAPS'])"
                   - message: "a relay does not speak LDAP: set tls: TLS or tls: Disabled"
-                    rule: "!has(self.relay) || !(self.tls in ['StartTLS', 'LDAPS'])"
+                    rule: "!has(self.relay) || !has(self.tls) || !(self.tls in ['StartTLS', 'LDAPS'])"
                   - message: "a relay has no cache: remove cacheMode"
                     rule: "!has(self.relay) || !has(self.cacheMode)"
                   - message: "only a listener with relay can use tls TLS: set tls: LDAPS, or set relay to the name of a relay"
-                    rule: has(self.relay) || self.tls != 'TLS'
+                    rule: has(self.relay) || !has(self.tls) || self.tls != 'TLS'
                   - message: "proxyProtocol.mode V1 or V2 needs proxyProtocol.trustedCIDRs: list the networks of the load balancers that send the header"
                     rule: >-
                       self.proxyProtocol.mode == 'Disabled' || (has(self.proxyProtocol.trustedCIDRs)
@@ -2332,7 +2323,9 @@ spec:
                 - message: "searchCache.maxAnswerBytes exceeds maxBytes: lower it, or raise maxBytes"
                   rule: self.maxAnswerBytes <= self.maxBytes
               serverTLS:
-                description: The certificate that the proxy presents to clients on listeners that use TLS.
+                description: |-
+                  The certificate that the proxy presents on listeners that use TLS, and on the status page. Without `secretRef` or
+                  `certManager`, the operator issues it, and publishes its CA in the ConfigMap `NAME-server-ca`.
                 properties:
                   certManager:
                     description: Requests the certificate from cert-manager.
@@ -2426,6 +2419,19 @@ spec:
                     - Optional
                     - Required
                     type: string
+                  dnsNames:
+                    description: |-
+                      Additional hostnames or IP addresses for the operator's certificate, such as those used by clients outside the
+                      cluster. A change starts a rotation of the certificate.
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      pattern: >-
+                        ^((\*\.)?[A-Za-z0-9]([-.A-Za-z0-9]*[A-Za-z0-9])?|[0-9A-Fa-f]*:[0-9A-Fa-f]*:[.:0-9A-Fa-f]*)$
+                      type: string
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: set
                   minVersion:
                     default: TLSv1.2
                     description: The minimum TLS version for clients, on all listeners and the status page.
@@ -2449,8 +2455,10 @@ spec:
                     type: object
                 type: object
                 x-kubernetes-validations:
-                - message: "exactly one of serverTLS.secretRef and serverTLS.certManager must be set: name a Secret that exists, or an issuer, not both"
-                  rule: has(self.secretRef) != has(self.certManager)
+                - message: "serverTLS.secretRef and serverTLS.certManager must not both be set: name a Secret that exists, or an issuer"
+                  rule: "!has(self.secretRef) || !has(self.certManager)"
+                - message: "serverTLS.dnsNames applies only to the operator's certificate: remove it, or use certManager.dnsNames"
+                  rule: "!has(self.dnsNames) || !(has(self.secretRef) || has(self.certManager))"
                 - message: "serverTLS.clientCertificate Optional or Required needs serverTLS.clientCA: specify the CAs that issue client certificates"
                   rule: self.clientCertificate == 'None' || has(self.clientCA)
               service:
@@ -3108,9 +3116,28 @@ spec:
                 x-kubernetes-list-type: map
             type: object
             x-kubernetes-validations:
+            - fieldPath: .listeners
+              message: "listeners[].tls is required: add `tls: LDAPS`, or `tls: Disabled` to accept passwords in cleartext"
+              rule: >-
+                self.mode == 'Sidecar' || !has(self.listeners) || self.listeners.all(l,
+                has(l.relay) || has(l.tls))
+            - fieldPath: .listeners
+              message: "listeners[].requireTLS is required with StartTLS: add `requireTLS: true`, or `requireTLS: false` to also accept passwords in cleartext"
+              rule: >-
+                self.mode == 'Sidecar' || !has(self.listeners) || self.listeners.all(l,
+                has(l.relay) || !has(l.tls) || l.tls != 'StartTLS' || has(l.requireTLS))
+            - fieldPath: .listeners
+              message: "listeners cannot be removed, because clients would lose their port: to keep cleartext, add `listeners: [{name: ldap, port: 389, tls: Disabled}]`; to serve only LDAPS, add `listeners: [{name: ldaps, port: 636, tls: LDAPS}]`"
+              rule: >-
+                self.mode == 'Sidecar' || has(self.listeners) || !has(oldSelf.listeners) ||
+                oldSelf.listeners.all(l, l.name == 'ldaps' && l.port == 636 && has(l.tls) && l.tls
+                == 'LDAPS')
             - fieldPath: .serverTLS
-              message: "serverTLS is required because a listener uses tls LDAPS, StartTLS or TLS: set serverTLS.secretRef or serverTLS.certManager, or tls: Disabled on every listener"
-              rule: self.listeners.all(l, l.tls == 'Disabled' || has(self.serverTLS))
+              message: "serverTLS.secretRef is required for a sidecar with tls LDAPS, StartTLS or TLS: name a Secret, or set tls: Disabled on every listener"
+              rule: >-
+                self.mode != 'Sidecar' || !has(self.listeners) || self.listeners.all(l,
+                !has(l.tls) || l.tls == 'Disabled') || (has(self.serverTLS) &&
+                (has(self.serverTLS.secretRef) || has(self.serverTLS.certManager)))
             - fieldPath: .drain
               message: "drain.preStopSeconds + drain.timeoutSeconds must be less than drain.terminationGracePeriodSeconds, or pods are killed while they drain: raise drain.terminationGracePeriodSeconds"
               rule: >-
@@ -3118,25 +3145,27 @@ spec:
                 self.drain.terminationGracePeriodSeconds
             - fieldPath: .listeners
               message: "listeners[].port is already used inside the pod, by health and metrics (9390), by statusPage (8443) or by cluster.port: choose another port (389 becomes 3389, 636 becomes 3636, others below 1024 become 10000 higher)"
-              rule: "self.listeners.all(l, !((l.port == 389 ? 3389 : l.port == 636 ? 3636 : l.port < 1024 ? l.port + 10000 : l.port) in [9390, self.statusPage.enabled ? 8443 : 9390, self.cluster.port]))"
+              rule: "has(self.listeners) ? self.listeners.all(l, !((l.port == 389 ? 3389 : l.port == 636 ? 3636 : l.port < 1024 ? l.port + 10000 : l.port) in [9390, self.statusPage.enabled ? 8443 : 9390, self.cluster.port])) : self.cluster.port != (self.mode == 'Sidecar' ? 3389 : 3636)"
             - fieldPath: .listeners
               message: "listeners[].name must not be status with statusPage, whose port has this name: choose another name"
-              rule: "!self.statusPage.enabled || self.listeners.all(l, l.name != 'status')"
+              rule: "!self.statusPage.enabled || !has(self.listeners) || self.listeners.all(l, l.name != 'status')"
             - fieldPath: .upstreams
               message: "upstreams must not be empty unless every listener has relay: add at least one, as in - {name: dc1, host: dc1.corp.example}"
-              rule: self.upstreams.size() > 0 || self.listeners.all(l, has(l.relay))
+              rule: >-
+                self.upstreams.size() > 0 || (has(self.listeners) && self.listeners.all(l,
+                has(l.relay)))
             - fieldPath: .upstreams
               message: "upstreams[].port is required with discover.srv and networkPolicy, because the policy cannot follow the ports in DNS: set it to the port that the servers use"
               rule: "!self.networkPolicy.enabled || self.upstreams.all(u, has(u.port) || !has(u.discover) || !has(u.discover.srv))"
             - fieldPath: .listeners
               message: "listeners[].relay must be the name of one of relays: correct it, or add the relay and its targets under relays"
-              rule: self.listeners.all(l, !has(l.relay) || self.relays.exists(r, r.name == l.relay))
+              rule: "!has(self.listeners) || self.listeners.all(l, !has(l.relay) || self.relays.exists(r, r.name == l.relay))"
             - fieldPath: .applications
               message: "applications[].listeners must be names of listeners: correct the name, or add the listener under listeners, with its own port"
-              rule: "!has(self.applications) || self.applications.all(a, a.listeners.all(n, self.listeners.exists(l, l.name == n)))"
+              rule: "!has(self.applications) || self.applications.all(a, a.listeners.all(n, has(self.listeners) ? self.listeners.exists(l, l.name == n) : n == (self.mode == 'Sidecar' ? 'ldap' : 'ldaps')))"
             - fieldPath: .applications
               message: "applications[].listeners must not name a relay, which sees no logins: name a listener without relay"
-              rule: "!has(self.applications) || self.listeners.all(l, !has(l.relay) || self.applications.all(a, !(l.name in a.listeners)))"
+              rule: "!has(self.applications) || !has(self.listeners) || self.listeners.all(l, !has(l.relay) || self.applications.all(a, !(l.name in a.listeners)))"
             - fieldPath: .softLockout
               message: "softLockout needs directory: configure directory so that the pods can read the failure count"
               rule: "!has(self.softLockout) || has(self.directory)"
@@ -3146,9 +3175,6 @@ spec:
             - fieldPath: .cluster
               message: "cluster.coordination must not be Local with softLockout, because several pods could forward guesses at the same time: use Lease or Strict"
               rule: "!has(self.softLockout) || self.cluster.coordination != 'Local'"
-            - fieldPath: .statusPage
-              message: "statusPage needs serverTLS, because passwords would travel in clear text: set serverTLS.secretRef or serverTLS.certManager"
-              rule: "!self.statusPage.enabled || has(self.serverTLS)"
             - fieldPath: .statusPage
               message: "statusPage.login needs directory: configure directory so that the pods can find users and their groups"
               rule: "!self.statusPage.enabled || !has(self.statusPage.login) || has(self.directory)"
@@ -3207,6 +3233,9 @@ spec:
                   there is just one.
                 format: int32
                 type: integer
+              directoryReached:
+                description: Whether a pod has ever reached a directory server. `Ready` is false until then.
+                type: boolean
               endpoints:
                 description: The URLs that clients connect to.
                 items:
@@ -3252,6 +3281,68 @@ spec:
               selector:
                 description: The label selector of the pods, for use by autoscalers.
                 type: string
+              serverTLS:
+                description: >-
+                  The certificates that the operator has issued for the listeners and the status
+                  page.
+                properties:
+                  authorities:
+                    description: The CAs in the ConfigMap, oldest first.
+                    items:
+                      description: >-
+                        A certificate authority (CA) that has signed one server certificate. Its key
+                        was discarded.
+                      properties:
+                        certificate:
+                          description: The CA's certificate in PEM format.
+                          type: string
+                        id:
+                          description: The first digits of the CA's SHA-256 fingerprint.
+                          type: string
+                        names:
+                          description: The hostnames and IP addresses in the server certificate.
+                          items:
+                            type: string
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        notAfter:
+                          description: The expiration date of the CA and of the server certificate.
+                          format: date-time
+                          type: string
+                        renewal:
+                          description: >-
+                            The value that the annotation `bindproxy.io/renew-certificate` had when the
+                            certificate was issued.
+                          type: string
+                        secretMissing:
+                          description: Whether the Secret with the server certificate has been deleted.
+                          type: boolean
+                      required:
+                      - certificate
+                      - id
+                      - names
+                      - notAfter
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  configMap:
+                    description: The ConfigMap whose key `ca.crt` contains the CAs that applications must trust.
+                    type: string
+                  next:
+                    description: >-
+                      During a rotation, the ID to set in the annotation
+                      `bindproxy.io/serve-certificate`.
+                    type: string
+                  serving:
+                    description: >-
+                      The ID of the CA whose certificate new pods present. The certificate is in the
+                      Secret `NAME-server-ID`.
+                    type: string
+                required:
+                - authorities
+                - configMap
+                - serving
+                type: object
               sidecar:
                 description: "With `mode: Sidecar`, the sidecar that new pods receive."
                 properties:

@@ -52,6 +52,13 @@ securityContext:
   seccompProfile: {type: RuntimeDefault}
 {{- end }}
 
+{{- /*
+The policies stay after `helm uninstall`. Otherwise, the next pods would start without a sidecar, and all logins would fail.
+*/ -}}
+{{- define "bindproxy-operator.policyMetadata" -}}
+{{- include "bindproxy-operator.metadata" (dict "root" .root "name" .name "namespace" "" "annotations" (dict "helm.sh/resource-policy" "keep")) }}
+{{- end }}
+
 {{- define "bindproxy-operator.sidecarVariables" -}}
 # The sidecar never runs as root, even if its pod does.
 - name: runsAsRoot
@@ -87,7 +94,7 @@ securityContext:
 apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicy
 metadata:
-  {{- include "bindproxy-operator.metadata" (dict "root" $ "name" $name "namespace" "") | nindent 2 }}
+  {{- include "bindproxy-operator.policyMetadata" (dict "root" $ "name" $name) | nindent 2 }}
 spec:
   failurePolicy: {{ .Values.sidecarInjection.failurePolicy }}
   # Evaluate the policy again if a later policy or webhook changes the pod.
@@ -138,13 +145,16 @@ spec:
           [JSONPatch{op: "add", path: "/spec/volumes/-", value: {"name": dyn("bindproxy-config"), "configMap": dyn({"name": variables.configMap})}}])
           + (variables.secret == "" ? [] : [JSONPatch{op: "add", path: "/spec/initContainers/0/volumeMounts/-",
           value: {"name": dyn("bindproxy-secret"), "mountPath": dyn("/etc/bindproxy/secret"), "readOnly": dyn(true)}}])
+          + (variables.secret == "" ? [] : [JSONPatch{op: "add", path: "/spec/initContainers/0/env/-",
+          value: {"name": dyn("BINDPROXY_LOOPBACK_TOKEN"), "valueFrom": dyn({"secretKeyRef":
+          {"name": dyn(variables.secret), "key": dyn("admin.token"), "optional": dyn(true)}})}}])
           + (variables.secret == "" || has(object.spec.volumes) && object.spec.volumes.exists(v, v.name == "bindproxy-secret") ? [] :
           [JSONPatch{op: "add", path: "/spec/volumes/-", value: {"name": dyn("bindproxy-secret"), "secret": dyn({"secretName": variables.secret})}}])
 ---
 apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicyBinding
 metadata:
-  {{- include "bindproxy-operator.metadata" (dict "root" $ "name" $name "namespace" "") | nindent 2 }}
+  {{- include "bindproxy-operator.policyMetadata" (dict "root" $ "name" $name) | nindent 2 }}
 spec:
   policyName: {{ $name }}
   matchResources:

@@ -3,6 +3,7 @@
 objectSelector:
   matchExpressions:
     - {key: bindproxy.io/sidecar, operator: Exists}
+    - {key: bindproxy.io/member, operator: DoesNotExist}
 {{- with .Values.watchNamespaces }}
 namespaceSelector:
   matchExpressions:
@@ -23,7 +24,7 @@ resourceRules:
 apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicy
 metadata:
-  {{- include "bindproxy-operator.metadata" (dict "root" $ "name" $name "namespace" "") | nindent 2 }}
+  {{- include "bindproxy-operator.policyMetadata" (dict "root" $ "name" $name) | nindent 2 }}
 spec:
   failurePolicy: {{ .Values.sidecarInjection.failurePolicy }}
   reinvocationPolicy: IfNeeded
@@ -64,7 +65,7 @@ spec:
 apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicyBinding
 metadata:
-  {{- include "bindproxy-operator.metadata" (dict "root" $ "name" $name "namespace" "") | nindent 2 }}
+  {{- include "bindproxy-operator.policyMetadata" (dict "root" $ "name" $name) | nindent 2 }}
 spec:
   policyName: {{ $name }}
   paramRef: {selector: {}, parameterNotFoundAction: Allow}
@@ -73,7 +74,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  {{- include "bindproxy-operator.metadata" (dict "root" $ "name" $name "namespace" "") | nindent 2 }}
+  {{- include "bindproxy-operator.policyMetadata" (dict "root" $ "name" $name) | nindent 2 }}
 spec:
   failurePolicy: {{ .Values.sidecarInjection.failurePolicy }}
   matchConstraints:
@@ -87,7 +88,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  {{- include "bindproxy-operator.metadata" (dict "root" $ "name" $name "namespace" "") | nindent 2 }}
+  {{- include "bindproxy-operator.policyMetadata" (dict "root" $ "name" $name) | nindent 2 }}
 spec:
   policyName: {{ $name }}
   validationActions: [{{ ternary "Warn" "Deny" (eq .Values.sidecarInjection.failurePolicy "Ignore") }}]
@@ -97,7 +98,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  {{- include "bindproxy-operator.metadata" (dict "root" $ "name" $name "namespace" "") | nindent 2 }}
+  {{- include "bindproxy-operator.policyMetadata" (dict "root" $ "name" $name) | nindent 2 }}
 spec:
   failurePolicy: {{ .Values.sidecarInjection.failurePolicy }}
   matchConstraints:
@@ -111,7 +112,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  {{- include "bindproxy-operator.metadata" (dict "root" $ "name" $name "namespace" "") | nindent 2 }}
+  {{- include "bindproxy-operator.policyMetadata" (dict "root" $ "name" $name) | nindent 2 }}
 spec:
   policyName: {{ $name }}
   validationActions: [Deny]

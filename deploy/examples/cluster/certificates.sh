@@ -7,7 +7,7 @@
 #
 #   CLUSTER=mail/corp    cluster.name, which the certificates contain as the URI bindproxy://mail/corp
 #   MEMBERS="node-0 …"   creates a certificate and key for each name (default: member, shared by all members)
-#   DAYS=3650            the validity period of member certificates
+#   DAYS=365             the validity period of member certificates (default: they do not expire)
 #
 # Members do not verify host names or addresses, so they can share one certificate. Each needs ca.crt, member.crt,
 # member.key, and hash.key. The keys are readable only by their owner; grant the proxy's group read access to them.
@@ -39,7 +39,9 @@ mkdir -p "$folder"
 cd "$folder"
 cluster="${CLUSTER:-mail/corp}"
 members="${MEMBERS:-member}"
-days="${DAYS:-3650}"
+# Until the last days of the year 9999.
+forever=$(((253402000000 - $(date +%s)) / 86400))
+days="${DAYS:-$forever}"
 case "$cluster" in
 "" | *[![:graph:]]* | *,* | *\\* | *\$* | *\"* | *\;* | *\#*)
     echo "certificates.sh: \"$cluster\" cannot be written into a certificate with openssl" >&2
@@ -64,7 +66,7 @@ keyUsage = critical, keyCertSign, cRLSign
 subjectKeyIdentifier = hash
 CONFIGURATION
     openssl req -x509 -config "$work/authority.cnf" -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
-        -keyout "$work/ca.key" -out "$work/ca.crt" -days 3650 \
+        -keyout "$work/ca.key" -out "$work/ca.crt" -days "$forever" \
         -subj "/CN=bindproxy cluster $(date -u +%Y-%m-%dT%H:%M:%SZ)" 2>"$work/log" ||
         { cat "$work/log" >&2 && exit 1; }
     mkdir -p authority

@@ -7,7 +7,6 @@ spec:
   listeners:
   - {name: ldaps, port: 636, tls: LDAPS}
   - {name: intranet, port: 6361, tls: LDAPS}    # a port for each application
-  serverTLS: {secretRef: {name: corp-tls}}
   applications:
   - name: Intranet
     listeners: [intranet]

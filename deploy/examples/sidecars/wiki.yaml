@@ -104,6 +104,8 @@ spec:
         restartPolicy: Always           # marks the container as a sidecar
         env:
         - {name: BINDPROXY_TERMINATION_LOG, value: /dev/termination-log}
+        # Keeps the application from using the admin API.
+        - {name: BINDPROXY_LOOPBACK_TOKEN, valueFrom: {secretKeyRef: {name: wiki-bindproxy, key: admin.token}}}
         ports:
         - {name: bindproxy-admin, containerPort: 9390}
         # Stops a rollout whose new pod cannot reach the directory while the other pods can.

@@ -35,6 +35,22 @@ pub struct Status {
     peers: Option<Peers>,
     conditions: Vec<Condition>,
     sidecar: Option<Sidecar>,
+    endpoints: Vec<String>,
+    #[serde(rename = "serverTLS")]
+    server_tls: Option<ServerTls>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ServerTls {
+    config_map: String,
+    authorities: Vec<Authority>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Authority {
+    certificate: String,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -81,15 +97,23 @@ fn ready_condition(bind_proxy: &BindProxy) -> Option<&Condition> {
 }
 
 /// Describes each BindProxy in a line, and below it the last week, or why it is not ready, and then its other false
-/// conditions. With a wrong CA, a BindProxy is ready although no login works.
+/// conditions and its URLs. During an outage, a BindProxy is ready although no login works.
 pub fn status(bind_proxies: &[(BindProxy, Option<String>)]) -> String {
     let name = |one: &BindProxy| format!("{}/{}", one.namespace().unwrap_or_default(), one.name_any());
     let width = bind_proxies.iter().map(|(one, _)| name(one).len()).max().unwrap_or_default();
     let mut text = String::new();
     for (one, week) in bind_proxies {
         let empty_status = Status::default();
-        let Status { replicas, ready_replicas, upstream_summary, conditions, peers: _, sidecar: _ } =
-            one.status.as_ref().unwrap_or(&empty_status);
+        let Status {
+            replicas,
+            ready_replicas,
+            upstream_summary,
+            conditions,
+            endpoints,
+            server_tls,
+            peers: _,
+            sidecar: _,
+        } = one.status.as_ref().unwrap_or(&empty_status);
         let wanted = if one.spec.is_sidecar() { *replicas } else { one.spec.replicas };
         let state = if is_ready(one) { "Ready    " } else { "Not ready" };
         let _ = write!(text, "{:<width$}  {state}  {ready_replicas}/{wanted} pods", name(one));
@@ -111,15 +135,36 @@ pub fn status(bind_proxies: &[(BindProxy, Option<String>)]) -> String {
         }
         // `Ready` repeats the message of the condition that makes it false.
         let shown = ready_condition(one).filter(|ready| ready.status != "True").map(|ready| &ready.message);
-        for condition in conditions
-            .iter()
-            .filter(|it| (is_problem(it) || is_only_explanation(it, conditions)) && Some(&it.message) != shown)
-        {
+        for condition in conditions.iter().filter(|it| {
+            (is_problem(it) || is_next_step(it) || is_only_explanation(it, conditions)) && Some(&it.message) != shown
+        }) {
             let Condition { type_, status, reason, message, .. } = condition;
             let _ = writeln!(text, "  {type_}={status}/{reason}: {message}");
         }
+        if !endpoints.is_empty() {
+            let _ = writeln!(text, "  URL: {}", endpoints.join(", "));
+        }
+        if let Some(ServerTls { config_map, authorities: _ }) = server_tls {
+            let _ = writeln!(text, "  CA: ca.crt in the ConfigMap {config_map}");
+        }
     }
     text
+}
+
+/// Returns the CAs that the operator has published, in PEM format.
+pub fn authorities(bind_proxy: &BindProxy) -> anyhow::Result<String> {
+    let Some(issued) = bind_proxy.status.as_ref().and_then(|status| status.server_tls.as_ref()) else {
+        anyhow::bail!(
+            "the operator has issued no certificate for the BindProxy {}. It does so after it has accepted a TLS \
+             listener without serverTLS.secretRef or serverTLS.certManager; see kubectl bindproxy status",
+            bind_proxy.name_any()
+        );
+    };
+    Ok(issued.authorities.iter().map(|authority| authority.certificate.as_str()).collect())
+}
+
+fn is_next_step(condition: &Condition) -> bool {
+    condition.reason == "RotationPending"
 }
 
 /// `Progressing` is false also when there is nothing to do.
@@ -161,6 +206,7 @@ pub fn conditions(bind_proxy: &BindProxy) -> Conditions {
             ("Progressing", "False") if reason == "SidecarOutdated" => "WARN",
             ("Accepted", "True") if spec_warnings(message).is_some() => "WARN",
             ("Available", "True") if has_pod_warning(message) => "WARN",
+            (_, "True") if is_next_step(condition) => "WARN",
             (_, "True") => "ok  ",
             // Only a warning: accounts may still be locked out, but logins work.
             ("LockoutSafe", "False") => "WARN",

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, bail};
-use bindproxy_client::{Answer, Form, Verb};
+use bindproxy_client::{Answer, Form, LOOPBACK_TOKEN_VARIABLE, Verb};
 use clap::Args;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, ServiceAccount};
 use kube::api::{Api, ApiResource, DynamicObject, ListParams, LogParams};
@@ -21,6 +21,8 @@ const POD_SELECTOR: &str = "app.kubernetes.io/name=bindproxy";
 const INSTANCE_LABEL: &str = "app.kubernetes.io/instance";
 /// The same for the pod of an application.
 pub const SIDECAR_LABEL: &str = "bindproxy.io/sidecar";
+/// The label of the pod that the operator adds to a cluster of sidecars.
+const MEMBER_LABEL: &str = "bindproxy.io/member";
 pub const CONTAINER: &str = "bindproxy";
 
 /// The options that every kubectl command has.
@@ -102,7 +104,8 @@ impl Cluster {
                 self.namespace
             );
         }
-        pods.sort_by_key(|pod| !is_ready(pod));
+        // A network policy may separate the operator's member from the sidecars, which serve the logins.
+        pods.sort_by_key(|pod| (!is_ready(pod), is_member(pod)));
         Ok(pods)
     }
 
@@ -112,7 +115,8 @@ impl Cluster {
             Some(name) => (format!("{POD_SELECTOR},{INSTANCE_LABEL}={name}"), format!("{SIDECAR_LABEL}={name}")),
         };
         let mut pods = self.list_pods(&own).await?;
-        pods.extend(self.list_pods(&sidecars).await?.into_iter().filter(has_live_sidecar));
+        pods.retain(|pod| !is_member(pod));
+        pods.extend(self.list_pods(&sidecars).await?.into_iter().filter(|pod| is_member(pod) || has_live_sidecar(pod)));
         Ok(pods)
     }
 
@@ -132,8 +136,7 @@ impl Cluster {
                     continue;
                 }
             };
-            // The proxy needs no token from its own pod, where the forwarded connection begins.
-            let asked = bindproxy_client::ask(stream, "localhost", None, verb, form).await;
+            let asked = bindproxy_client::ask(stream, "localhost", sidecar_token(pod), verb, form).await;
             return asked.map_err(|error| anyhow!("the pod {name} {error}"));
         }
         Err(last)
@@ -208,6 +211,16 @@ fn bind_proxy_names(pods: &[Pod]) -> BTreeSet<String> {
     pods.iter()
         .filter_map(|pod| pod.labels().get(SIDECAR_LABEL).or(pod.labels().get(INSTANCE_LABEL)).cloned())
         .collect()
+}
+
+fn is_member(pod: &Pod) -> bool {
+    pod.labels().contains_key(MEMBER_LABEL)
+}
+
+/// Other pods need no token, because only a forwarded connection can begin on their loopback interface.
+fn sidecar_token(pod: &Pod) -> Option<&str> {
+    let sidecar = pod.spec.as_ref()?.init_containers.iter().flatten().find(|container| container.name == CONTAINER)?;
+    sidecar.env.iter().flatten().find(|variable| variable.name == LOOPBACK_TOKEN_VARIABLE)?.value.as_deref()
 }
 
 fn has_live_sidecar(pod: &Pod) -> bool {

@@ -38,6 +38,11 @@ enum Command {
         /// Name of the BindProxy [default: all in the namespace].
         name: Option<String>,
     },
+    /// Print the certificate of the CA that applications must trust, if the operator issues the server certificate.
+    Ca {
+        /// Name of the BindProxy; required if the namespace has more than one.
+        name: Option<String>,
+    },
     /// Explain why a user cannot log in, and which devices send old passwords.
     Explain {
         /// Login, email address, part of a name, bind name, or a short hash from the log.
@@ -161,6 +166,10 @@ async fn run(Cli { cluster, command }: Cli) -> anyhow::Result<bool> {
                 with_weeks.push((one, week));
             }
             return print(&terminal::lines(&bind_proxy::status(&with_weeks)), is_good);
+        }
+        Command::Ca { name } => {
+            let authorities = bind_proxy::authorities(&cluster.bind_proxy(name.as_deref()).await?)?;
+            return print(&terminal::lines(&authorities), true);
         }
         Command::Check { name } => return check(&cluster, name.as_deref()).await,
         Command::Inject { name, options, service_account } => {

@@ -6,18 +6,18 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{CaRef, ObjectName};
+use super::{CaRef, Mode, ObjectName};
 
 /// A port that clients connect to.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[x_kube(
-    validation = Rule::new("!self.requireTLS || (self.tls in ['StartTLS', 'LDAPS'])")
+    validation = Rule::new("!has(self.requireTLS) || !self.requireTLS || (has(self.tls) && self.tls in ['StartTLS', 'LDAPS'])")
         .message("requireTLS: true needs an LDAP listener that offers TLS: set tls to StartTLS or LDAPS, or remove requireTLS"),
-    validation = Rule::new("!has(self.relay) || !(self.tls in ['StartTLS', 'LDAPS'])")
+    validation = Rule::new("!has(self.relay) || !has(self.tls) || !(self.tls in ['StartTLS', 'LDAPS'])")
         .message("a relay does not speak LDAP: set tls: TLS or tls: Disabled"),
     validation = Rule::new("!has(self.relay) || !has(self.cacheMode)")
         .message("a relay has no cache: remove cacheMode"),
-    validation = Rule::new("has(self.relay) || self.tls != 'TLS'")
+    validation = Rule::new("has(self.relay) || !has(self.tls) || self.tls != 'TLS'")
         .message("only a listener with relay can use tls TLS: set tls: LDAPS, or set relay to the name of a relay"),
     validation = Rule::new("self.proxyProtocol.mode == 'Disabled' || (has(self.proxyProtocol.trustedCIDRs) && self.proxyProtocol.trustedCIDRs.size() > 0)")
         .message("proxyProtocol.mode V1 or V2 needs proxyProtocol.trustedCIDRs: list the networks of the load balancers that send the header")
@@ -34,13 +34,14 @@ pub struct Listener {
     #[schemars(range(min = 1, max = 65535))]
     pub port: i32,
     /// How clients use TLS on this listener: `Disabled`, `StartTLS` (clients can request TLS), or `LDAPS` (TLS from the
-    /// start of the connection). A listener with `relay` accepts `Disabled` or `TLS`.
-    #[serde(default)]
-    pub tls: ListenerTls,
+    /// start of the connection). A listener with `relay` accepts `Disabled` or `TLS`. Required, except for
+    /// relays and sidecars, whose default is `Disabled`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<ListenerTls>,
     /// On a StartTLS listener, rejects cleartext requests with `confidentialityRequired` (13), so that no password is
-    /// accepted over an unencrypted connection.
-    #[serde(rename = "requireTLS", default)]
-    pub require_tls: bool,
+    /// accepted over an unencrypted connection. Required with `StartTLS`, except for sidecars, whose default is `false`.
+    #[serde(rename = "requireTLS", default, skip_serializing_if = "Option::is_none")]
+    pub require_tls: Option<bool>,
     /// Enables the PROXY protocol, which a load balancer uses to pass on the client's address.
     #[serde(default)]
     pub proxy_protocol: ProxyProtocol,
@@ -58,18 +59,33 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Returns the listeners of a BindProxy that lists none.
-    pub fn defaults() -> Vec<Self> {
-        vec![Self {
-            name: "ldap".to_owned(),
-            port: 389,
-            tls: ListenerTls::Disabled,
-            require_tls: false,
+    /// Returns the listener of a BindProxy that lists none.
+    ///
+    /// Port 389 stays closed even for StartTLS, because an `ldap://` client sends its password before it is rejected.
+    pub(super) fn default_for(mode: Mode) -> Self {
+        let (name, port, tls) = match mode {
+            Mode::StatefulSet => ("ldaps", 636, ListenerTls::LDAPS),
+            Mode::Sidecar => ("ldap", 389, ListenerTls::Disabled),
+        };
+        Self {
+            name: name.to_owned(),
+            port,
+            tls: Some(tls),
+            require_tls: None,
             proxy_protocol: ProxyProtocol::default(),
             relay: None,
             cache_mode: None,
             when_down: None,
-        }]
+        }
+    }
+
+    /// The revision of a sidecar is a hash of its listeners, which must not depend on whether a default is stated.
+    pub(super) fn with_defaults(self) -> Self {
+        Self { tls: Some(self.tls()), require_tls: Some(self.require_tls.unwrap_or_default()), ..self }
+    }
+
+    pub fn tls(&self) -> ListenerTls {
+        self.tls.unwrap_or_default()
     }
 }
 
@@ -137,10 +153,12 @@ pub enum ProxyProtocolMode {
 }
 
 /// The certificate that the proxy presents to clients.
-#[derive(KubeSchema, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[x_kube(
-    validation = Rule::new("has(self.secretRef) != has(self.certManager)")
-        .message("exactly one of serverTLS.secretRef and serverTLS.certManager must be set: name a Secret that exists, or an issuer, not both"),
+    validation = Rule::new("!has(self.secretRef) || !has(self.certManager)")
+        .message("serverTLS.secretRef and serverTLS.certManager must not both be set: name a Secret that exists, or an issuer"),
+    validation = Rule::new("!has(self.dnsNames) || !(has(self.secretRef) || has(self.certManager))")
+        .message("serverTLS.dnsNames applies only to the operator's certificate: remove it, or use certManager.dnsNames"),
     validation = Rule::new("self.clientCertificate == 'None' || has(self.clientCA)")
         .message("serverTLS.clientCertificate Optional or Required needs serverTLS.clientCA: specify the CAs that issue client certificates")
 )]
@@ -152,6 +170,20 @@ pub struct ServerTls {
     /// Requests the certificate from cert-manager.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cert_manager: Option<CertManager>,
+    /// Additional hostnames or IP addresses for the operator's certificate, such as those used by clients outside the
+    /// cluster. A change starts a rotation of the certificate.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = 32),
+        inner(
+            length(min = 1, max = 253),
+            regex(
+                pattern = r"^((\*\.)?[A-Za-z0-9]([-.A-Za-z0-9]*[A-Za-z0-9])?|[0-9A-Fa-f]*:[0-9A-Fa-f]*:[.:0-9A-Fa-f]*)$"
+            )
+        )
+    )]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    pub dns_names: Vec<String>,
     /// The certificate authorities (CAs) that sign client certificates.
     #[serde(rename = "clientCA", default, skip_serializing_if = "Option::is_none")]
     pub client_ca: Option<CaRef>,
@@ -161,6 +193,12 @@ pub struct ServerTls {
     /// The minimum TLS version for clients, on all listeners and the status page.
     #[serde(default)]
     pub min_version: TlsVersion,
+}
+
+impl ServerTls {
+    pub fn is_issued_by_operator(&self) -> bool {
+        self.secret_ref.is_none() && self.cert_manager.is_none()
+    }
 }
 
 /// A certificate issued by cert-manager and stored in the Secret `NAME-server-tls`.

@@ -21,6 +21,7 @@ mod reference_page;
 mod relay;
 mod replacement;
 mod search_cache;
+mod server_authority;
 mod service;
 mod sidecar;
 mod spraying;
@@ -43,6 +44,7 @@ pub use reference_page::reference_text;
 pub use relay::{Relay, RelayTarget, RelayTls};
 pub use replacement::replacement_mark;
 pub use search_cache::{SearchCache, SearchRule};
+pub use server_authority::{ServerAuthority, ServerTlsStatus};
 pub use service::{NetworkPolicy, Service, ServiceType, TrafficPolicy};
 pub use sidecar::{Mode, Sidecar};
 pub use spraying::Spraying;
@@ -94,31 +96,40 @@ pub use upstream::{Discover, HealthCheck, Sharing, Upstream, UpstreamPolicy, Ups
         .message("metadata.name must start with a letter and contain only lower-case letters, digits and '-', because Services are named after it: remove dots and leading digits")
 )]
 #[x_kube(
-    validation = Rule::new("self.listeners.all(l, l.tls == 'Disabled' || has(self.serverTLS))")
-        .message("serverTLS is required because a listener uses tls LDAPS, StartTLS or TLS: set serverTLS.secretRef or serverTLS.certManager, or tls: Disabled on every listener")
+    validation = Rule::new("self.mode == 'Sidecar' || !has(self.listeners) || self.listeners.all(l, has(l.relay) || has(l.tls))")
+        .message("listeners[].tls is required: add `tls: LDAPS`, or `tls: Disabled` to accept passwords in cleartext")
+        .field_path(".listeners"),
+    validation = Rule::new("self.mode == 'Sidecar' || !has(self.listeners) || self.listeners.all(l, has(l.relay) || !has(l.tls) || l.tls != 'StartTLS' || has(l.requireTLS))")
+        .message("listeners[].requireTLS is required with StartTLS: add `requireTLS: true`, or `requireTLS: false` to also accept passwords in cleartext")
+        .field_path(".listeners"),
+    validation = Rule::new("self.mode == 'Sidecar' || has(self.listeners) || !has(oldSelf.listeners) || oldSelf.listeners.all(l, l.name == 'ldaps' && l.port == 636 && has(l.tls) && l.tls == 'LDAPS')")
+        .message("listeners cannot be removed, because clients would lose their port: to keep cleartext, add `listeners: [{name: ldap, port: 389, tls: Disabled}]`; to serve only LDAPS, add `listeners: [{name: ldaps, port: 636, tls: LDAPS}]`")
+        .field_path(".listeners"),
+    validation = Rule::new("self.mode != 'Sidecar' || !has(self.listeners) || self.listeners.all(l, !has(l.tls) || l.tls == 'Disabled') || (has(self.serverTLS) && (has(self.serverTLS.secretRef) || has(self.serverTLS.certManager)))")
+        .message("serverTLS.secretRef is required for a sidecar with tls LDAPS, StartTLS or TLS: name a Secret, or set tls: Disabled on every listener")
         .field_path(".serverTLS"),
     validation = Rule::new("self.drain.preStopSeconds + self.drain.timeoutSeconds < self.drain.terminationGracePeriodSeconds")
         .message("drain.preStopSeconds + drain.timeoutSeconds must be less than drain.terminationGracePeriodSeconds, or pods are killed while they drain: raise drain.terminationGracePeriodSeconds")
         .field_path(".drain"),
-    validation = Rule::new("self.listeners.all(l, !((l.port == 389 ? 3389 : l.port == 636 ? 3636 : l.port < 1024 ? l.port + 10000 : l.port) in [9390, self.statusPage.enabled ? 8443 : 9390, self.cluster.port]))")
+    validation = Rule::new("has(self.listeners) ? self.listeners.all(l, !((l.port == 389 ? 3389 : l.port == 636 ? 3636 : l.port < 1024 ? l.port + 10000 : l.port) in [9390, self.statusPage.enabled ? 8443 : 9390, self.cluster.port])) : self.cluster.port != (self.mode == 'Sidecar' ? 3389 : 3636)")
         .message("listeners[].port is already used inside the pod, by health and metrics (9390), by statusPage (8443) or by cluster.port: choose another port (389 becomes 3389, 636 becomes 3636, others below 1024 become 10000 higher)")
         .field_path(".listeners"),
-    validation = Rule::new("!self.statusPage.enabled || self.listeners.all(l, l.name != 'status')")
+    validation = Rule::new("!self.statusPage.enabled || !has(self.listeners) || self.listeners.all(l, l.name != 'status')")
         .message("listeners[].name must not be status with statusPage, whose port has this name: choose another name")
         .field_path(".listeners"),
-    validation = Rule::new("self.upstreams.size() > 0 || self.listeners.all(l, has(l.relay))")
+    validation = Rule::new("self.upstreams.size() > 0 || (has(self.listeners) && self.listeners.all(l, has(l.relay)))")
         .message("upstreams must not be empty unless every listener has relay: add at least one, as in - {name: dc1, host: dc1.corp.example}")
         .field_path(".upstreams"),
     validation = Rule::new("!self.networkPolicy.enabled || self.upstreams.all(u, has(u.port) || !has(u.discover) || !has(u.discover.srv))")
         .message("upstreams[].port is required with discover.srv and networkPolicy, because the policy cannot follow the ports in DNS: set it to the port that the servers use")
         .field_path(".upstreams"),
-    validation = Rule::new("self.listeners.all(l, !has(l.relay) || self.relays.exists(r, r.name == l.relay))")
+    validation = Rule::new("!has(self.listeners) || self.listeners.all(l, !has(l.relay) || self.relays.exists(r, r.name == l.relay))")
         .message("listeners[].relay must be the name of one of relays: correct it, or add the relay and its targets under relays")
         .field_path(".listeners"),
-    validation = Rule::new("!has(self.applications) || self.applications.all(a, a.listeners.all(n, self.listeners.exists(l, l.name == n)))")
+    validation = Rule::new("!has(self.applications) || self.applications.all(a, a.listeners.all(n, has(self.listeners) ? self.listeners.exists(l, l.name == n) : n == (self.mode == 'Sidecar' ? 'ldap' : 'ldaps')))")
         .message("applications[].listeners must be names of listeners: correct the name, or add the listener under listeners, with its own port")
         .field_path(".applications"),
-    validation = Rule::new("!has(self.applications) || self.listeners.all(l, !has(l.relay) || self.applications.all(a, !(l.name in a.listeners)))")
+    validation = Rule::new("!has(self.applications) || !has(self.listeners) || self.listeners.all(l, !has(l.relay) || self.applications.all(a, !(l.name in a.listeners)))")
         .message("applications[].listeners must not name a relay, which sees no logins: name a listener without relay")
         .field_path(".applications"),
     validation = Rule::new("!has(self.softLockout) || has(self.directory)")
@@ -130,9 +141,6 @@ pub use upstream::{Discover, HealthCheck, Sharing, Upstream, UpstreamPolicy, Ups
     validation = Rule::new("!has(self.softLockout) || self.cluster.coordination != 'Local'")
         .message("cluster.coordination must not be Local with softLockout, because several pods could forward guesses at the same time: use Lease or Strict")
         .field_path(".cluster"),
-    validation = Rule::new("!self.statusPage.enabled || has(self.serverTLS)")
-        .message("statusPage needs serverTLS, because passwords would travel in clear text: set serverTLS.secretRef or serverTLS.certManager")
-        .field_path(".statusPage"),
     validation = Rule::new("!self.statusPage.enabled || !has(self.statusPage.login) || has(self.directory)")
         .message("statusPage.login needs directory: configure directory so that the pods can find users and their groups")
         .field_path(".statusPage")
@@ -174,8 +182,10 @@ pub struct BindProxySpec {
     #[schemars(length(max = 8))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub relays: Vec<Relay>,
-    /// The ports that clients connect to. Default: one listener on port 389 without TLS.
-    #[serde(default = "Listener::defaults")]
+    /// The ports that clients connect to. Default: the listener `ldaps`, with LDAPS on port 636. For sidecars, it is
+    /// the listener `ldap` on `127.0.0.1:3389`, without TLS.
+    // Not a schema default: the API server would also apply it to the listeners of existing BindProxies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 16))]
     #[x_kube(
         merge_strategy = ListMerge::Map(vec!["name".into()]),
@@ -184,8 +194,9 @@ pub struct BindProxySpec {
         validation = Rule::new("self.all(l, !(l.name in ['admin', 'peers']))")
             .message("listeners[].name must not be admin or peers, which are the proxy's own ports: choose another name")
     )]
-    pub listeners: Vec<Listener>,
-    /// The certificate that the proxy presents to clients on listeners that use TLS.
+    pub listeners: Option<Vec<Listener>>,
+    /// The certificate that the proxy presents on listeners that use TLS, and on the status page. Without `secretRef` or
+    /// `certManager`, the operator issues it, and publishes its CA in the ConfigMap `NAME-server-ca`.
     #[serde(rename = "serverTLS", default, skip_serializing_if = "Option::is_none")]
     pub server_tls: Option<ServerTls>,
     /// The negative cache, which stores failed binds.
@@ -272,6 +283,20 @@ pub struct BindProxySpec {
 }
 
 impl BindProxySpec {
+    /// Returns the listeners that the pods have, with all defaults.
+    pub fn effective_listeners(&self) -> Vec<Listener> {
+        let listeners = self.listeners.clone().unwrap_or_else(|| vec![Listener::default_for(self.mode)]);
+        listeners.into_iter().map(Listener::with_defaults).collect()
+    }
+
+    /// Returns the settings for TLS with clients, or `None` if the pods have no certificate for them.
+    pub fn effective_server_tls(&self) -> Option<ServerTls> {
+        let tls = self.server_tls.clone().unwrap_or_default();
+        let has_tls = |listener: &Listener| listener.tls() != ListenerTls::Disabled;
+        let is_needed = self.status_page.enabled || self.effective_listeners().iter().any(has_tls);
+        (is_needed || !tls.is_issued_by_operator()).then_some(tls)
+    }
+
     /// Returns true if the pods use the Secret that the operator creates, for their connections, the hashing key or
     /// both.
     pub fn uses_own_cluster_secret(&self) -> bool {

@@ -6,7 +6,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Sidecar;
+use super::{ServerTlsStatus, Sidecar};
 
 /// The state observed by the operator, which updates it only when something changes.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -49,6 +49,12 @@ pub struct BindProxyStatus {
     /// The earliest expiration date of the pods' certificates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_not_after: Option<Time>,
+    /// The certificates that the operator has issued for the listeners and the status page.
+    #[serde(rename = "serverTLS", default, skip_serializing_if = "Option::is_none")]
+    pub server_tls: Option<ServerTlsStatus>,
+    /// Whether a pod has ever reached a directory server. `Ready` is false until then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directory_reached: Option<bool>,
     /// The state of the connections between the pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peers: Option<PeerCount>,

@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use super::adopt::adopt;
 use super::apply_error::{ApplyError, write_error};
 use super::build::{Objects, SidecarObjects};
+use super::pod_facts::mounted_secrets;
 use super::revisions::Earlier;
 use super::{quantity, refusal};
 use crate::identity::{FIELD_MANAGER, Identity};
@@ -92,6 +93,9 @@ impl Applier<'_> {
             pod_disruption_budget: budget_now,
             network_policy: policy_now,
             pods: _,
+            server_ca: _,
+            member: _,
+            member_pods: _,
         } = self.ours;
         let (certificates, tls) = (&self.kinds.certificate, self.identity.server_tls_secret());
         let mut applied = Faults::default();
@@ -139,6 +143,28 @@ impl Applier<'_> {
         self.any_peer_service(any_peer_service, &mut applied).await?;
         self.monitoring([pod_monitor, service_monitor, prometheus_rule], &mut applied).await?;
         Ok((has_config_map, applied))
+    }
+
+    pub async fn member(&self, wanted: StatefulSet) -> Result<StatefulSet, ApplyError> {
+        self.ensure(wanted, self.ours.member.as_deref()).await
+    }
+
+    /// Applies a ConfigMap that outlives the BindProxy, and so must not be adopted.
+    pub async fn ensure_unowned(&self, wanted: ConfigMap, now: &Option<Arc<ConfigMap>>) -> Result<(), ApplyError> {
+        let wanted = Wanted::of(&wanted, "v1", "ConfigMap")?;
+        let Wanted { kind, name, value: _ } = &wanted;
+        if let Some(now) = now {
+            if wanted.is_there(now.as_ref())? {
+                return Ok(());
+            }
+        } else {
+            let found = self.api::<ConfigMap>().get_metadata_opt(name).await;
+            let found = found.map_err(|source| write_error(kind, name, "read", source))?;
+            if found.is_some_and(|found| !self.identity.claims(&found.metadata)) {
+                return Err(ApplyError::Foreign { kind: kind.clone(), name: name.clone() });
+            }
+        }
+        self.write(&self.api::<ConfigMap>(), &wanted).await.map(drop)
     }
 
     /// Creates the ConfigMaps of saved patches. One that exists is left alone, because a user may have created it.
@@ -326,8 +352,7 @@ fn is_kind_removed(error: &kube::Error) -> bool {
 }
 
 fn mounts(set: &StatefulSet, secret: &str) -> bool {
-    let volumes = set.spec.iter().flat_map(|set| &set.template.spec).flat_map(|pod| &pod.volumes).flatten();
-    volumes.flat_map(|volume| &volume.secret).any(|source| source.secret_name.as_deref() == Some(secret))
+    set.spec.iter().flat_map(|set| &set.template.spec).flat_map(mounted_secrets).any(|name| name == secret)
 }
 
 /// An object to apply, as JSON with its own hash.

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use k8s_openapi::api::apps::v1::StatefulSet;
 use kube::api::{Api, Patch, PatchParams};
 use kube::core::DeserializeGuard;
 use kube::runtime::controller::Action;
@@ -31,6 +32,7 @@ pub(crate) mod quantity;
 pub(crate) mod refusal;
 pub mod revisions;
 pub(crate) mod secret;
+pub mod server_certificate;
 pub mod status;
 pub mod validate;
 pub mod validated;
@@ -40,7 +42,7 @@ use apply_error::ApplyError;
 use build::BuildError;
 use build::cluster_secret::ClusterMaterialError;
 use dereference::DereferenceError;
-use observation::AppliedWorkload;
+use observation::{AppliedWorkload, Member};
 use observe::Observer;
 use outcome::{Refusal, RefusalReason};
 use secret::SecretState;
@@ -81,6 +83,8 @@ pub enum ReconcileError {
     Material(#[from] ClusterMaterialError),
     #[error(transparent)]
     Apply(#[from] ApplyError),
+    #[error("the Secret of the newest server certificate was not created")]
+    SecretNotCreated,
     #[error("cannot write the status")]
     Status(#[source] kube::Error),
     #[error("the reconcile took longer than {} s: the API server accepts requests but does not finish its answers", RECONCILE_TIMEOUT.as_secs())]
@@ -94,7 +98,7 @@ impl ReconcileError {
             Self::Discover(_) => ErrorReason::Discover,
             Self::Dereference(_) => ErrorReason::Dereference,
             Self::Build(_) | Self::Material(_) => ErrorReason::Build,
-            Self::Apply(_) => ErrorReason::Apply,
+            Self::Apply(_) | Self::SecretNotCreated => ErrorReason::Apply,
             Self::Status(_) => ErrorReason::Status,
             Self::TooLong => ErrorReason::Timeout,
         }
@@ -106,7 +110,7 @@ impl ReconcileError {
             Self::Discover(error) | Self::Status(error) => Some(error),
             Self::Dereference(DereferenceError::Read { what: _, source }) => Some(source),
             Self::Apply(error) => error.api_error(),
-            Self::Build(_) | Self::Material(_) | Self::TooLong => None,
+            Self::Build(_) | Self::Material(_) | Self::SecretNotCreated | Self::TooLong => None,
         }
     }
 }
@@ -180,16 +184,25 @@ async fn reconcile_spec(
     }
     let kinds = context.kinds.get(&context.client).await.map_err(ReconcileError::Discover)?;
     let validation = fetch_and_validate(bind_proxy, identity, &kinds, context).await?;
-    let previous = bind_proxy.status.clone().unwrap_or_default();
+    let mut previous = bind_proxy.status.clone().unwrap_or_default();
     let mut workload = None;
+    let mut member = None;
     let mut secret = SecretState::Exists;
     let mut validation = match validation {
         Ok(validated) if !bind_proxy.spec.paused => {
+            let ours = context.owned.of(identity);
+            let applier =
+                Applier { client: &context.client, identity, ours: &ours, kinds: &kinds, metrics: &context.metrics };
             if validated.makes_cluster_secret {
-                secret = secret::create_if_missing(identity, &context.owned.of(identity), context).await?;
+                secret = secret::create_if_missing(identity, &ours, context).await?;
             }
-            build_and_apply(validated, &previous, &kinds, context).await?.map(|(applied, validated)| {
-                workload = Some(applied);
+            let state = &mut previous.server_tls;
+            let applied = match server_certificate::provide(bind_proxy, validated, state, &applier, context).await? {
+                Ok(validated) => build_and_apply(validated, &previous, &applier, context).await?,
+                Err(refusal) => Err(refusal),
+            };
+            applied.map(|(applied, validated)| {
+                (workload, member) = (Some(applied.main), applied.member);
                 validated
             })
         }
@@ -204,7 +217,16 @@ async fn reconcile_spec(
         Mode::Sidecar => previous.sidecar.clone().map(AppliedWorkload::Sidecar),
     });
     let now = context.clock.now();
-    let observation = context.observer.observe(&context.client, identity, workload, ours.pods.clone(), now).await;
+    let observe = |workload, pods| context.observer.observe(&context.client, identity, workload, pods, now);
+    let mut observation = observe(workload, ours.pods.clone()).await;
+    observation.member = match member.or_else(|| ours.member.as_deref().cloned().map(Ok)) {
+        None => None,
+        Some(Ok(set)) => {
+            let set = Some(AppliedWorkload::StatefulSet(Box::new(set)));
+            Some(Member::Applied(Box::new(observe(set, ours.member_pods.clone()).await)))
+        }
+        Some(Err(refusal)) => Some(Member::Refused(refusal.message)),
+    };
     if let Ok(validated) = &mut validation {
         if let Some(error) = secret.error(identity, &observation) {
             validated.refused.push(refusal::of_apply(&error).ok_or(error)?);
@@ -242,20 +264,23 @@ async fn fetch_and_validate(
     }
 }
 
+struct Workloads {
+    main: AppliedWorkload,
+    /// The member of a cluster of sidecars. The application does not depend on it, so its refusal is not one of the spec.
+    member: Option<Result<StatefulSet, Refusal>>,
+}
+
 /// Returns the workload, and `validated` with the refusals of other objects. Without the workload, the spec counts as
 /// refused.
 async fn build_and_apply(
     mut validated: ValidatedBindProxy,
     status: &BindProxyStatus,
-    kinds: &Kinds,
+    applier: &Applier<'_>,
     context: &Context,
-) -> Result<Result<(AppliedWorkload, ValidatedBindProxy), Refusal>, ReconcileError> {
-    let identity = &validated.identity;
-    let ours = context.owned.of(identity);
-    let applier = Applier { client: &context.client, identity, ours: &ours, kinds, metrics: &context.metrics };
-    let result = match identity.mode {
-        Mode::StatefulSet => apply_stateful_set(&validated, status, &applier, context).await?,
-        Mode::Sidecar => apply_sidecars(&validated, &applier).await?,
+) -> Result<Result<(Workloads, ValidatedBindProxy), Refusal>, ReconcileError> {
+    let result = match validated.identity.mode {
+        Mode::StatefulSet => apply_stateful_set(&validated, status, applier, context).await?,
+        Mode::Sidecar => apply_sidecars(&validated, status, applier).await?,
     };
     let (workload, Faults { failed, tolerated, unrestored }) = match result {
         Ok(applied) => applied,
@@ -277,10 +302,11 @@ async fn build_and_apply(
         let cause = refusal::of_apply(&error).ok_or(error)?.message;
         validated.warnings.push(format!("pods with a saved patch cannot start: {cause}"));
     }
-    Ok(Ok((workload, ValidatedBindProxy { refused, ..validated })))
+    validated.refused.extend(refused);
+    Ok(Ok((workload, validated)))
 }
 
-type Applied = Result<(Option<AppliedWorkload>, Faults), Refusal>;
+type Applied = Result<(Option<Workloads>, Faults), Refusal>;
 
 async fn apply_stateful_set(
     validated: &ValidatedBindProxy,
@@ -299,21 +325,36 @@ async fn apply_stateful_set(
         keep_pods::keep_pods(&validated.spec, &mut objects.stateful_set, existing);
     }
     let (set, faults) = applier.apply(objects, earlier).await?;
-    Ok(Ok((set.map(|set| AppliedWorkload::StatefulSet(Box::new(set))), faults)))
+    Ok(Ok((set.map(|set| Workloads { main: AppliedWorkload::StatefulSet(Box::new(set)), member: None }), faults)))
 }
 
-async fn apply_sidecars(validated: &ValidatedBindProxy, applier: &Applier<'_>) -> Result<Applied, ReconcileError> {
+async fn apply_sidecars(
+    validated: &ValidatedBindProxy,
+    status: &BindProxyStatus,
+    applier: &Applier<'_>,
+) -> Result<Applied, ReconcileError> {
     let mut objects = build::build_for_sidecars(validated)?;
     let earlier = match revisions::sidecars::make_room(validated, &mut objects.config_map, applier.ours) {
         Ok(earlier) => earlier,
         Err(refusal) => return Ok(Err(refusal)),
     };
     let config_map = objects.config_map.name_any();
-    let sidecar = build::sidecar(validated, &config_map);
+    let token = match status.sidecar.as_ref().and_then(build::token_of) {
+        Some(token) => token.to_owned(),
+        None => build::cluster_secret::token()?,
+    };
+    let sidecar = build::with_token(build::sidecar(validated, &config_map), &token);
     let missing = revisions::saved_patches::missing_config_maps(validated, &config_map, applier.ours);
     let (has_config_map, mut faults) = applier.apply_for_sidecars(objects, earlier).await?;
     applier.restore(missing, &mut faults).await?;
-    Ok(Ok((has_config_map.then_some(AppliedWorkload::Sidecar(sidecar)), faults)))
+    if !has_config_map {
+        return Ok(Ok((None, faults)));
+    }
+    let member = match applier.member(build::member(validated, &config_map, applier.ours)).await {
+        Ok(set) => Ok(set),
+        Err(error) => Err(refusal::of_apply(&error).ok_or(error)?),
+    };
+    Ok(Ok((Some(Workloads { main: AppliedWorkload::Sidecar(sidecar), member: Some(member) }), faults)))
 }
 
 async fn write_status(
@@ -327,7 +368,8 @@ async fn write_status(
         "apiVersion": "bindproxy.io/v1alpha1",
         "kind": "BindProxy",
         "metadata": {"name": identity.name, "uid": bind_proxy.metadata.uid},
-        "status": status,
+        // `server_certificate` writes that field. A copy from the watch could undo its latest change.
+        "status": BindProxyStatus { server_tls: None, ..status.clone() },
     });
     let options = PatchParams::apply(STATUS_FIELD_MANAGER).force();
     match api.patch_status(&identity.name, &options, &Patch::Apply(patch)).await {

@@ -15,6 +15,15 @@ pub struct Observation {
     pub pods: Vec<PodObservation>,
     /// The message of the StatefulSet's event `FailedCreate`, while a pod is missing.
     pub failed_create: Option<String>,
+    /// With `mode: Sidecar`, the operator's own member.
+    pub member: Option<Member>,
+}
+
+#[derive(Clone, Debug)]
+pub enum Member {
+    Applied(Box<Observation>),
+    /// The API server has rejected its StatefulSet, with this message.
+    Refused(String),
 }
 
 /// What runs the proxies.

@@ -70,7 +70,7 @@ impl Observer {
             .map(|(pod, is_asked)| async move { self.observe_pod(client, identity, &pod, is_asked, now).await });
         let pods: Vec<_> = futures_util::stream::iter(observations).buffered(CONCURRENT_REQUESTS).collect().await;
         let failed_create = events::failed_create(client, &identity.namespace, workload.stateful_set(), &pods).await;
-        Observation { workload, pods, failed_create }
+        Observation { workload, pods, failed_create, member: None }
     }
 
     async fn observe_pod(

@@ -14,3 +14,8 @@ pub(super) fn mounted_config_map(pod: &PodSpec) -> Option<&str> {
     let volume = pod.volumes.iter().flatten().find(|volume| volume.name == CONFIG_VOLUME)?;
     Some(&volume.config_map.as_ref()?.name)
 }
+
+/// Returns the names of the Secrets that have a volume of their own.
+pub(super) fn mounted_secrets(pod: &PodSpec) -> impl Iterator<Item = &str> {
+    pod.volumes.iter().flatten().filter_map(|volume| volume.secret.as_ref()?.secret_name.as_deref())
+}

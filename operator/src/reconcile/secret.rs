@@ -1,11 +1,12 @@
-//! Creates the Secret that the pods share, without the permission to read it.
+//! Creates Secrets, without the permission to read them.
 //!
-//! The operator finds out whether the Secret exists by trying to create it. But a ResourceQuota charges every attempt,
+//! The operator finds out whether a Secret exists by trying to create it. But a ResourceQuota charges every attempt,
 //! even one that fails with AlreadyExists, so repeated attempts would use up the namespace's quota. A dry run fails in
 //! the same way and is not charged, so it comes first.
 
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::api::{Api, PostParams};
+use kube::{Client, ResourceExt as _};
 
 use super::apply_error::{ApplyError, write_error};
 use super::build::cluster_secret::{ClusterMaterial, cluster_secret};
@@ -23,6 +24,7 @@ pub enum SecretState {
     Missing(ApplyError),
 }
 
+/// Creates the Secret that the pods share.
 pub async fn create_if_missing(
     identity: &Identity,
     ours: &Ours,
@@ -34,31 +36,50 @@ pub async fn create_if_missing(
         Mode::StatefulSet => ours.stateful_set.as_ref().is_some_and(|set| identity.owns(&set.metadata)),
         Mode::Sidecar => ours.config_maps.iter().any(|config_map| identity.owns(&config_map.metadata)),
     };
-    if is_established && !ours.pods.iter().any(|pod| may_wait_for_volumes(pod)) {
+    if is_established && !ours.pods.iter().chain(&ours.member_pods).any(|pod| may_wait_for_volumes(pod)) {
         return Ok(SecretState::Exists);
     }
-    let api: Api<Secret> = Api::namespaced(context.client.clone(), &identity.namespace);
-    let name = identity.cluster_secret();
-    let create = async |secret: Secret, dry_run: bool| match api
-        .create(&PostParams { dry_run, field_manager: Some(FIELD_MANAGER.to_owned()) }, &secret)
-        .await
-    {
-        Ok(_) => Ok(true),
-        Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(false),
-        Err(source) => Err(write_error("Secret", &name, "create", source)),
-    };
-    match create(Secret { metadata: identity.metadata(name.clone()), ..Secret::default() }, true).await {
+    match create(&context.client, identity, &empty(identity, identity.cluster_secret()), Attempt::DryRun).await {
         Ok(true) => {}
         Ok(false) => return Ok(SecretState::Exists),
         Err(error) if refusal::concerns_one_object(&error) => return Ok(SecretState::Unknown(error)),
         Err(error) => return Err(error.into()),
     }
     let material = ClusterMaterial::generate(&identity.cluster_name(), context.clock.now().as_second())?;
-    tracing::info!(namespace = identity.namespace, kind = "Secret", name, "creating");
-    match create(cluster_secret(identity, material), false).await {
+    match create(&context.client, identity, &cluster_secret(identity, material), Attempt::Real).await {
         Ok(_) => Ok(SecretState::Exists),
         Err(error) if refusal::concerns_one_object(&error) => Ok(SecretState::Missing(error)),
         Err(error) => Err(error.into()),
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Attempt {
+    DryRun,
+    Real,
+}
+
+/// Returns a Secret without data, for a dry run.
+pub(super) fn empty(identity: &Identity, name: String) -> Secret {
+    Secret { metadata: identity.metadata(name), ..Secret::default() }
+}
+
+/// Returns false if the Secret exists already.
+pub(super) async fn create(
+    client: &Client,
+    identity: &Identity,
+    secret: &Secret,
+    attempt: Attempt,
+) -> Result<bool, ApplyError> {
+    let name = secret.name_any();
+    if attempt == Attempt::Real {
+        tracing::info!(namespace = identity.namespace, kind = "Secret", name, "creating");
+    }
+    let options = PostParams { dry_run: attempt == Attempt::DryRun, field_manager: Some(FIELD_MANAGER.to_owned()) };
+    match Api::namespaced(client.clone(), &identity.namespace).create(&options, secret).await {
+        Ok(_) => Ok(true),
+        Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(false),
+        Err(source) => Err(write_error("Secret", &name, "create", source)),
     }
 }
 

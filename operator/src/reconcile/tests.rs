@@ -73,7 +73,10 @@ fn corp() -> Arc<DeserializeGuard<BindProxy>> {
         "apiVersion": "bindproxy.io/v1alpha1",
         "kind": "BindProxy",
         "metadata": {"name": "corp", "namespace": "mail", "uid": "6f1f7ff6-1a77-4d2e-9a4c-3d0f1c3f8a55", "generation": 1},
-        "spec": {"upstreams": [{"name": "dc1", "host": "dc1.corp.example"}]},
+        "spec": {
+            "upstreams": [{"name": "dc1", "host": "dc1.corp.example"}],
+            "listeners": [{"name": "ldap", "port": 389, "tls": "Disabled"}],
+        },
     });
     Arc::new(DeserializeGuard(Ok(serde_json::from_value(stored).unwrap())))
 }

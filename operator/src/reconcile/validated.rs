@@ -31,6 +31,8 @@ pub struct ValidatedBindProxy {
     /// Whether the operator creates the Secret NAME-cluster.
     pub makes_cluster_secret: bool,
     pub certificate: Option<CertificateRequest>,
+    /// The names in the server certificate, if the operator issues it. Its Secret is added to `mounts` once it exists.
+    pub issued_names: Option<Vec<String>>,
     pub monitoring: MonitoringKinds,
     pub cluster_domain: String,
     /// The NetworkPolicy lets the operator in this namespace reach the pods.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::{Pod, Volume, VolumeProjection};
+use k8s_openapi::api::core::v1::{Pod, PodSpec, Volume, VolumeProjection};
 use serde::Deserialize as _;
 
 use super::FILES_VOLUME;
@@ -61,6 +61,13 @@ impl Files {
     }
 }
 
+/// Returns the names of the Secrets in the sidecar's volume.
+pub fn secret_names(pod: &PodSpec) -> impl Iterator<Item = &str> {
+    let files = pod.volumes.iter().flatten().filter(|volume| volume.name == FILES_VOLUME);
+    let sources = files.flat_map(|volume| &volume.projected).flat_map(|projected| projected.sources.iter().flatten());
+    sources.flat_map(|source| &source.secret).map(|secret| secret.name.as_str())
+}
+
 fn folder_and_source(projection: &VolumeProjection) -> Option<(String, Source)> {
     let (kind, name, items) = match (&projection.secret, &projection.config_map) {
         (Some(secret), _) => ("Secret", &secret.name, secret.items.as_ref()?),
@@ -73,7 +80,7 @@ fn folder_and_source(projection: &VolumeProjection) -> Option<(String, Source)> 
 }
 
 /// `namePrefix` and `nameSuffix` add text on either side of `base`.
-fn is_generated_from(name: &str, base: &str) -> bool {
+pub fn is_generated_from(name: &str, base: &str) -> bool {
     let Some((stem, hash)) = name.rsplit_once('-') else { return false };
     stem.contains(base) && hash.len() == GENERATED_LENGTH && hash.chars().all(|one| GENERATED_ALPHABET.contains(one))
 }

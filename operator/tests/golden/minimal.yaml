@@ -127,11 +127,11 @@ metadata:
     uid: 6f1f7ff6-1a77-4d2e-9a4c-3d0f1c3f8a55
 spec:
   ports:
-  - appProtocol: ldap
-    name: ldap
-    port: 389
+  - appProtocol: ldaps
+    name: ldaps
+    port: 636
     protocol: TCP
-    targetPort: ldap
+    targetPort: ldaps
   publishNotReadyAddresses: false
   selector:
     app.kubernetes.io/instance: corp
@@ -221,8 +221,8 @@ spec:
           timeoutSeconds: 3
         name: bindproxy
         ports:
-        - containerPort: 3389
-          name: ldap
+        - containerPort: 3636
+          name: ldaps
           protocol: TCP
         - containerPort: 9390
           name: admin

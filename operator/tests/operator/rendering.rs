@@ -228,7 +228,9 @@ fn only_options_that_pods_cannot_reload_change_the_restart_hash() {
     let (hot, same) = hashes(&|changed| changed.spec.cache.ttl_seconds = 600);
     assert_ne!(hot, hash);
     assert_eq!(same, restart);
-    let (_, other) = hashes(&|changed| changed.spec.listeners[0].port = 1389);
+    let (_, other) = hashes(&|changed| {
+        changed.spec.listeners = serde_saphyr::from_str("[{name: ldaps, port: 1636, tls: LDAPS}]").unwrap()
+    });
     assert_ne!(other, restart);
     let (unchanged, _) = hashes(&|changed| changed.spec.replicas = 7);
     assert_eq!(unchanged, hash, "pods need not know how many they are");

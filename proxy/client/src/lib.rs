@@ -15,6 +15,10 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 
+/// The environment variable of a sidecar with the token that its admin API requires. The application shares the
+/// sidecar's loopback interface, and often its user, but not its environment.
+pub const LOOPBACK_TOKEN_VARIABLE: &str = "BINDPROXY_LOOPBACK_TOKEN";
+
 /// Long, because a flush waits for every member that can be reached.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_ANSWER_BYTES: usize = 16 * 1024 * 1024;

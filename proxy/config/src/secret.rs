@@ -195,7 +195,11 @@ pub fn token(contents: &[u8]) -> Result<Zeroizing<String>, AdminTokenError> {
 impl AdminToken {
     /// Reads a token file.
     pub fn from_file_contents(contents: &[u8]) -> Result<Self, AdminTokenError> {
-        Ok(Self(blake3::hash(token(contents)?.as_bytes())))
+        Ok(Self::of(token(contents)?.as_bytes()))
+    }
+
+    pub fn of(token: &[u8]) -> Self {
+        Self(blake3::hash(token))
     }
 
     /// Returns whether `presented` is the token, in constant time.

@@ -1,8 +1,13 @@
-//! Controls access to the API: requests need the token, or without one, must come from root or the proxy's own user.
+//! Controls access to the API.
+//!
+//! With `admin.tokenFile`, requests need that token. Otherwise, they must arrive on loopback, with a sidecar's token or,
+//! if there is none, from root or the proxy's own user.
 
 use std::net::SocketAddr;
 
 use axum::http::{HeaderMap, StatusCode, header};
+use bindproxy_client::LOOPBACK_TOKEN_VARIABLE;
+use bindproxy_process::environment;
 
 use super::local_user::is_root_or_own_user;
 use crate::config::AdminToken;
@@ -38,25 +43,44 @@ pub(super) enum Refused {
          admin.tokenFile"
     )]
     OtherUser,
+    #[error(
+        "the API of a sidecar needs the token in its variable {LOOPBACK_TOKEN_VARIABLE}: use the current version of \
+         `kubectl bindproxy`, or `kubectl exec -c bindproxy`"
+    )]
+    NoLoopbackToken,
 }
 
 impl Refused {
     pub(super) fn status(self) -> StatusCode {
         match self {
-            Self::NoToken | Self::WrongToken => StatusCode::UNAUTHORIZED,
+            Self::NoToken | Self::WrongToken | Self::NoLoopbackToken => StatusCode::UNAUTHORIZED,
             Self::NotLoopback | Self::ForeignHost | Self::OtherUser => StatusCode::FORBIDDEN,
         }
     }
 }
 
+/// Reads a sidecar's token from the environment.
+pub(crate) fn loopback_token() -> Option<AdminToken> {
+    let value = environment::value(LOOPBACK_TOKEN_VARIABLE)?;
+    // A malformed value still closes the API, because no request can present it.
+    Some(AdminToken::of(value.as_encoded_bytes().trim_ascii()))
+}
+
 pub(super) async fn authorize(
     token: Option<&AdminToken>,
+    loopback_token: Option<&AdminToken>,
     peer: Peer,
     local: Local,
     headers: &HeaderMap,
 ) -> Result<(), Refused> {
     admit(token, peer, local, headers)?;
-    if token.is_some() || is_root_or_own_user(peer.0, local.0).await { Ok(()) } else { Err(Refused::OtherUser) }
+    match (token, loopback_token) {
+        (Some(_), _) => Ok(()),
+        (None, Some(token)) if bearer(headers).is_some_and(|presented| token.matches(presented)) => Ok(()),
+        (None, Some(_)) => Err(Refused::NoLoopbackToken),
+        (None, None) if is_root_or_own_user(peer.0, local.0).await => Ok(()),
+        (None, None) => Err(Refused::OtherUser),
+    }
 }
 
 fn admit(

@@ -44,6 +44,7 @@ pub struct AdminState {
     pub api: Arc<dyn AdminApi>,
     pub reloader: Arc<dyn Reload>,
     pub token: SharedToken,
+    pub loopback_token: Option<Arc<AdminToken>>,
     /// The clock of the heartbeats.
     pub clock: Clock,
 }

@@ -85,7 +85,9 @@ async fn cache(
     request: Request,
     next: Next,
 ) -> Response {
-    let admitted = auth::authorize(state.token.load_full().as_deref(), peer, local, request.headers()).await;
+    let token = state.token.load_full();
+    let admitted =
+        auth::authorize(token.as_deref(), state.loopback_token.as_deref(), peer, local, request.headers()).await;
     match admitted {
         Ok(()) => next.run(request).await,
         Err(refused) => {

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 pub use bindproxy_client::Verb;
-use bindproxy_client::{AskError, Form};
+use bindproxy_client::{AskError, Form, LOOPBACK_TOKEN_VARIABLE};
+use bindproxy_process::environment;
 use bindproxy_terminal::safe;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -84,7 +85,11 @@ pub(super) fn find_proxy(change: Option<&str>, options: &AdminArgs) -> anyhow::R
     let token = match (&options.token_file, &configured.token_file) {
         (Some(file), _) => Some(read_token("--token-file", file)?),
         (None, Some(file)) => Some(read_token("admin.tokenFile", file)?),
-        (None, None) => None,
+        (None, None) if !admin.is_loopback() => None,
+        (None, None) => environment::value(LOOPBACK_TOKEN_VARIABLE)
+            .map(|value| secret::token(value.as_encoded_bytes()))
+            .transpose()
+            .with_context(|| format!("{LOOPBACK_TOKEN_VARIABLE} must be one word of printable ASCII"))?,
     };
     Ok(Some(RunningProxy { admin, token }))
 }
@@ -155,6 +160,10 @@ struct Admin {
 }
 
 impl Admin {
+    fn is_loopback(&self) -> bool {
+        self.host == "localhost" || self.host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+    }
+
     fn listening_on(address: SocketAddr) -> Self {
         // A proxy on `[::]` also accepts IPv4, so 127.0.0.1 reaches it even on a host without `::1`.
         let host = if address.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { address.ip() };

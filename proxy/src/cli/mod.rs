@@ -195,6 +195,12 @@ pub enum DemoPart {
         /// Number of logins, each on a new connection.
         #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
         times: u32,
+        /// Use LDAPS.
+        #[arg(long)]
+        tls: bool,
+        /// Certificate of the CA that signed the server's certificate [default: the system's CA certificates].
+        #[arg(long, value_name = "FILE", requires = "tls")]
+        ca: Option<PathBuf>,
     },
 }
 

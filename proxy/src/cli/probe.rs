@@ -42,6 +42,12 @@ pub fn probe(arguments: &ProbeArgs) -> anyhow::Result<String> {
     }
 }
 
+/// Returns the settings for LDAPS to `server`, which is a host and a port.
+pub fn ldaps(server: &str, ca: Option<&Path>) -> anyhow::Result<TargetTls> {
+    let place = HostPort::parse(server, None).map_err(|error| anyhow::anyhow!("{} {error}", safe(server)))?;
+    encryption(&place, false, ca)
+}
+
 fn encryption(place: &HostPort, start_tls: bool, ca: Option<&Path>) -> anyhow::Result<TargetTls> {
     let trust = Trust::Authorities(match ca {
         Some(file) => {

@@ -2,14 +2,19 @@
 
 use std::io::{self, Write};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_directory::client::{Client, ClientError};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 
 use super::directory::{self, ALICE};
 use super::screen::{Screen, Tone};
 use super::{DemoError, ensure_port_is_free};
 use crate::codec::code;
+use crate::upstream::server::TargetTls;
 
 /// Number of failures that lock an account, until the directory is started again.
 const THRESHOLD: u32 = 3;
@@ -44,6 +49,7 @@ pub async fn serve_directory(
 /// answer came.
 pub async fn log_in(
     server: &str,
+    tls: Option<&TargetTls>,
     password: &str,
     times: u32,
     out: &mut (dyn Write + Send),
@@ -54,7 +60,7 @@ pub async fn log_in(
         if number > 0 {
             tokio::time::sleep(RETRY_PAUSE).await;
         }
-        let answer = tokio::time::timeout(LOGIN_TIMEOUT, log_in_once(server, password)).await;
+        let answer = tokio::time::timeout(LOGIN_TIMEOUT, log_in_once(server, tls, password)).await;
         let answer = answer.unwrap_or_else(|_| Err(io::Error::from(io::ErrorKind::TimedOut).into()));
         answers.push(answer.map_err(|source| DemoError::Server { server: server.to_owned(), source })?);
     }
@@ -71,19 +77,26 @@ pub async fn log_in(
     Ok(())
 }
 
-async fn log_in_once(server: &str, password: &str) -> Result<u32, ClientError> {
-    let mut client = connect(server).await?;
+async fn log_in_once(server: &str, tls: Option<&TargetTls>, password: &str) -> Result<u32, ClientError> {
+    let stream = connect(server).await?;
+    let Some(tls) = tls else { return bind(stream, password).await };
+    let connector = TlsConnector::from(Arc::clone(&tls.config));
+    bind(connector.connect(tls.server_name.clone(), stream).await?, password).await
+}
+
+async fn bind(stream: impl AsyncRead + AsyncWrite + Unpin, password: &str) -> Result<u32, ClientError> {
+    let mut client = Client::over(stream);
     let (answer, _) = client.bind(ALICE.dn, password).await?;
     client.unbind().await?;
     Ok(answer)
 }
 
-async fn connect(server: &str) -> io::Result<Client> {
+async fn connect(server: &str) -> io::Result<TcpStream> {
     let mut tries = 1;
     loop {
-        match tokio::net::TcpStream::connect(server).await {
+        match TcpStream::connect(server).await {
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused && tries < CONNECT_TRIES => tries += 1,
-            connected => return connected.map(Client::over),
+            connected => return connected,
         }
         tokio::time::sleep(RETRY_PAUSE).await;
     }

@@ -73,6 +73,7 @@ impl Control {
             metrics: shared.metrics.clone(),
             api,
             token: reloader.admin_token(),
+            loopback_token: admin::auth::loopback_token().map(Arc::new),
             reloader,
             clock: shared.clock,
         };

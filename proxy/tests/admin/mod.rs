@@ -254,6 +254,7 @@ impl Server {
             api,
             reloader: Arc::new(NoReload),
             token: token.clone(),
+            loopback_token: None,
             clock,
         };
         let (stop, stopped) = oneshot::channel::<()>();

@@ -5,7 +5,7 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: ldap, port: 389, cacheMode: Enforce}]
+  listeners: [{name: ldap, port: 389, tls: Disabled, cacheMode: Enforce}]
   cache:
     mode: Shadow
     ttlSeconds: 600

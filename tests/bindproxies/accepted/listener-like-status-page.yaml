@@ -5,4 +5,4 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: status, port: 8443}]
+  listeners: [{name: status, port: 8443, tls: Disabled}]

@@ -6,7 +6,7 @@ spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
   listeners:
-  - {name: ldap, port: 389}
-  - {name: other, port: 390}
-  - {name: high, port: 65535}
-  - {name: half-way, port: 10388}
+  - {name: ldap, port: 389, tls: Disabled}
+  - {name: other, port: 390, tls: Disabled}
+  - {name: high, port: 65535, tls: Disabled}
+  - {name: half-way, port: 10388, tls: Disabled}

@@ -8,8 +8,9 @@ spec:
   listeners:
   - {name: ldap, port: 389, tls: StartTLS, requireTLS: true}
   - {name: ldaps, port: 636, tls: LDAPS, requireTLS: true}
-  - {name: gc, port: 3268}
+  - {name: gc, port: 3268, tls: Disabled}
   - name: lb
     port: 1389
+    tls: Disabled
     proxyProtocol: {mode: V2, trustedCIDRs: [10.0.0.0/8, "fd00::/8", 192.0.2.1/32]}
   serverTLS: {secretRef: {name: corp-tls}}

@@ -6,7 +6,7 @@ spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
   listeners:
-  - {name: ldap, port: 389}
+  - {name: ldap, port: 389, tls: Disabled}
   - {name: smtp, port: 25, relay: mail}
   - {name: smtps, port: 465, relay: mail, tls: TLS}
   - {name: ssh, port: 22, relay: login, proxyProtocol: {mode: V1, trustedCIDRs: [10.0.0.0/8]}}

@@ -7,5 +7,5 @@ kind: BindProxy
 metadata: {name: corp}
 spec:
   upstreams: [{name: dc1, host: dc1.corp.example}]
-  listeners: [{name: ldap, port: 389}, {name: webmail, port: 1389}]
+  listeners: [{name: ldap, port: 389, tls: Disabled}, {name: webmail, port: 1389, tls: Disabled}]
   applications: [{name: Webmail, listeners: [webmail]}, {name: Wiki, listeners: [ldap, webmail]}]

@@ -8,4 +8,4 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: a--b, port: 389}]
+  listeners: [{name: a--b, port: 389, tls: Disabled}]

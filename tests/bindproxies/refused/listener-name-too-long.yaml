@@ -9,4 +9,4 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: abcdefghijklmnop, port: 389}]
+  listeners: [{name: abcdefghijklmnop, port: 389, tls: Disabled}]

@@ -8,4 +8,4 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: ldap, port: 9390}]
+  listeners: [{name: ldap, port: 9390, tls: Disabled}]

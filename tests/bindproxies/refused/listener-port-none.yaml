@@ -8,4 +8,4 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: ldap, port: 0}]
+  listeners: [{name: ldap, port: 0, tls: Disabled}]

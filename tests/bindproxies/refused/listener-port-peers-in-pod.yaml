@@ -8,3 +8,4 @@ spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
   cluster: {port: 3389}
+  listeners: [{name: ldap, port: 389, tls: Disabled}]

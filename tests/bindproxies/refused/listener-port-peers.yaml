@@ -7,4 +7,4 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: ldap, port: 7946}]
+  listeners: [{name: ldap, port: 7946, tls: Disabled}]

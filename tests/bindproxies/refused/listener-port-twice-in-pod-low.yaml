@@ -7,4 +7,4 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: a, port: 390}, {name: b, port: 10390}]
+  listeners: [{name: a, port: 390, tls: Disabled}, {name: b, port: 10390, tls: Disabled}]

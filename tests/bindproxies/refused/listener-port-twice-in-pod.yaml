@@ -7,4 +7,4 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: a, port: 389}, {name: b, port: 3389}]
+  listeners: [{name: a, port: 389, tls: Disabled}, {name: b, port: 3389, tls: Disabled}]

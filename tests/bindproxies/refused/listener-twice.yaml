@@ -9,4 +9,4 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: ldap, port: 389}, {name: ldap, port: 3268}]
+  listeners: [{name: ldap, port: 389, tls: Disabled}, {name: ldap, port: 3268, tls: Disabled}]

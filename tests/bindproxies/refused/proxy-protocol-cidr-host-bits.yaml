@@ -7,4 +7,4 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: ldap, port: 389, proxyProtocol: {mode: V2, trustedCIDRs: [10.0.0.0/8, 10.1.2.3/8]}}]
+  listeners: [{name: ldap, port: 389, tls: Disabled, proxyProtocol: {mode: V2, trustedCIDRs: [10.0.0.0/8, 10.1.2.3/8]}}]

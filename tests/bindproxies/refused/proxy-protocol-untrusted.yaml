@@ -8,4 +8,4 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: ldap, port: 389, proxyProtocol: {mode: V2}}]
+  listeners: [{name: ldap, port: 389, tls: Disabled, proxyProtocol: {mode: V2}}]

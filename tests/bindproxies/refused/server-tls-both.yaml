@@ -1,6 +1,6 @@
 # A Secret and an issuer.
 # refused: spec.serverTLS
-# refused: exactly one of serverTLS.secretRef and serverTLS.certManager must be set
+# refused: serverTLS.secretRef and serverTLS.certManager must not both be set
 apiVersion: bindproxy.io/v1alpha1
 kind: BindProxy
 metadata: {name: corp}

@@ -8,7 +8,7 @@ metadata: {name: corp}
 spec:
   upstreams:
   - {name: dc1, host: dc1.corp.example}
-  listeners: [{name: status, port: 389}]
+  listeners: [{name: status, port: 389, tls: Disabled}]
   serverTLS: {secretRef: {name: corp-tls}}
   statusPage:
     enabled: true

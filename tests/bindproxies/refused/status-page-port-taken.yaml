@@ -10,5 +10,5 @@ spec:
   - {name: dc1, host: dc1.corp.example}
   serverTLS: {secretRef: {name: corp-tls}}
   directory: {}
-  listeners: [{name: ldap, port: 8443}]
+  listeners: [{name: ldap, port: 8443, tls: Disabled}]
   statusPage: {enabled: true, login: {viewers: "(title=help desk)"}}

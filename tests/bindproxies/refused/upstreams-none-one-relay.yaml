@@ -8,4 +8,4 @@ metadata: {name: corp}
 spec:
   relays:
   - {name: mail, targets: [{name: mx1, host: mx1.corp.example, port: 25}]}
-  listeners: [{name: smtp, port: 25, relay: mail}, {name: ldap, port: 389}]
+  listeners: [{name: smtp, port: 25, relay: mail}, {name: ldap, port: 389, tls: Disabled}]

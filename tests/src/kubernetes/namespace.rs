@@ -201,8 +201,16 @@ impl Namespace {
         self.apply(&manifest.to_string());
     }
 
-    /// Applies a BindProxy with this `spec`, as YAML; does not wait for it.
+    /// Applies a BindProxy with this `spec`, as YAML; does not wait for it. If it lists no listeners, it gets one in
+    /// cleartext for the clients of this harness.
     pub fn bind_proxy(&self, name: &str, spec: &str) -> Proxies<'_> {
+        if spec.lines().any(|line| line.starts_with("listeners:") || line == "mode: Sidecar") {
+            return self.bind_proxy_as_written(name, spec);
+        }
+        self.bind_proxy_as_written(name, &format!("{spec}\nlisteners: [{{name: ldap, port: 389, tls: Disabled}}]"))
+    }
+
+    pub fn bind_proxy_as_written(&self, name: &str, spec: &str) -> Proxies<'_> {
         let indented: String = spec.lines().map(|line| format!("  {line}\n")).collect();
         self.apply(&format!(
             "apiVersion: bindproxy.io/v1alpha1\nkind: BindProxy\nmetadata:\n  name: {name}\nspec:\n{indented}"

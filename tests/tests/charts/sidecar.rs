@@ -49,6 +49,7 @@ fn the_documented_sidecar_is_the_injected_one() {
     let wiki = example("sidecars/wiki.yaml");
     let mut member = only(&wiki, "Deployment")["spec"]["template"]["spec"]["initContainers"][0].clone();
     assert_eq!(member["volumeMounts"].as_array_mut().unwrap().pop().unwrap()["name"], "bindproxy-secret");
+    assert_eq!(member["env"].as_array_mut().unwrap().pop().unwrap()["name"], "BINDPROXY_LOOPBACK_TOKEN");
     let lifecycle = member.as_object_mut().unwrap().remove("lifecycle");
     assert_eq!(lifecycle, Some(json!({"preStop": {"sleep": {"seconds": 15}}})));
     assert_eq!(member, lone);

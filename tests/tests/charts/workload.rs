@@ -137,15 +137,20 @@ fn the_keep_policy_is_a_value() {
 }
 
 #[test]
-fn helm_test_asks_every_proxy_that_speaks_plain_ldap() {
+fn helm_test_asks_every_proxy_whose_certificate_it_can_verify() {
     let everything = value_files().into_iter().find(|file| file.ends_with("everything.yaml")).unwrap();
     let objects = rendered(&["-f", path(&everything)]);
     let pods = of_kind(&objects, "Pod");
     let arguments: Vec<&Value> = pods.iter().map(|pod| &pod["spec"]["containers"][0]["args"]).collect();
     assert_eq!(
         arguments,
-        [&json!(["probe", "--ldap", "corp.mail.svc:389"]), &json!(["probe", "--ldap", "old.mail.svc:3389"])]
+        [
+            &json!(["probe", "--ldap", "corp.mail.svc:636", "--tls", "--ca", "/etc/bindproxy/ca/ca.crt"]),
+            &json!(["probe", "--ldap", "old.mail.svc:3389"])
+        ]
     );
+    assert_eq!(pods[0]["metadata"]["namespace"], "mail");
+    assert_eq!(pods[0]["spec"]["volumes"][0]["configMap"]["name"], "corp-server-ca");
     for pod in pods {
         assert_eq!(pod["metadata"]["annotations"]["helm.sh/hook"], "test");
     }
@@ -188,7 +193,7 @@ fn the_notes_name_the_next_three_commands() {
     assert_eq!(example["metadata"]["namespace"], "mail");
     for command in [
         "kubectl wait -n mail bindproxy/corp",
-        "service/corp 3389:389",
+        "service/corp 3636:636",
         "ldapwhoami ",
         "/metrics",
         "docs/going-live-kubernetes.md",

@@ -102,7 +102,7 @@ fn a_missing_secret_stops_one_pod_and_is_named() {
         proxies.ready();
 
         proxies.patch(
-            "spec: {serverTLS: {secretRef: {name: corp-tls}}, listeners: [{name: ldap, port: 389}, {name: ldaps, port: 636, tls: LDAPS}]}",
+            "spec: {serverTLS: {secretRef: {name: corp-tls}}, listeners: [{name: ldap, port: 389, tls: Disabled}, {name: ldaps, port: 636, tls: LDAPS}]}",
         );
         proxies.until("the last pod to be replaced", PATIENCE, || {
             proxies.pods().into_iter().find(|pod| pod.ordinal() == 2 && !pod.ready())

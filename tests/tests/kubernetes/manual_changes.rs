@@ -116,7 +116,7 @@ fn restored(namespace: &Namespace, spec: &str) {
     // What the spec no longer has goes, although the restore has written it. So does a partition, for OnDelete.
     let canary = r#"{"spec": {"updateStrategy": {"rollingUpdate": {"partition": 2}}}}"#;
     namespace.must(&["patch", "statefulset", "corp", "--patch", canary]);
-    proxies.patch("spec: {rollout: {type: OnDelete}, listeners: [{name: ldap, port: 1389}]}");
+    proxies.patch("spec: {rollout: {type: OnDelete}, listeners: [{name: ldap, port: 1389, tls: Disabled}]}");
     proxies.reason("Progressing", "False", "WaitingForDelete");
     proxies.condition("Accepted", "True");
     let ports =

@@ -48,7 +48,8 @@ fn a_rolling_update_under_load_fails_no_login_and_forgets_no_failure() {
         let storm = storm.connecting_anew().retrying().start();
         storm.until(50);
 
-        let listener = "listeners: [{name: clear, port: 389}, {name: further, port: 1389}]";
+        let listener =
+            "listeners: [{name: clear, port: 389, tls: Disabled}, {name: further, port: 1389, tls: Disabled}]";
         if cluster().is_own() {
             cluster().tag_proxy_image(TAG);
             proxies.patch(&format!("spec: {{image: {{tag: {TAG}}}, {listener}}}"));

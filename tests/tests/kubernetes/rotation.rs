@@ -28,7 +28,7 @@ fn the_listener_certificate_is_rotated_without_a_restart() {
             "corp",
             &format!(
                 "replicas: 2\nserverTLS: {{secretRef: {{name: corp-tls}}}}\nupstreams: [{}]\n\
-                 listeners: [{{name: ldap, port: 389}}, {{name: ldaps, port: 636, tls: LDAPS}}]",
+                 listeners: [{{name: ldap, port: 389, tls: Disabled}}, {{name: ldaps, port: 636, tls: LDAPS}}]",
                 directory.clear("dc1")
             ),
         );
@@ -146,7 +146,7 @@ fn the_cluster_authority_and_certificate_are_rotated_without_a_restart() {
                 let all = ends.as_array().expect("a list");
                 all.iter().find(|one| one["role"] == role).map(|one| one["notAfter"].clone()).unwrap_or_default()
             };
-            // The operator's end after ten years, those of these tests with the year 4096.
+            // The operator's do not expire, and those of these tests end with the year 4096.
             for role in ["cluster", "cluster-ca"] {
                 assert!(of(role).as_str().unwrap_or_default().starts_with("4096"), "{pod}: {role} ends {}", of(role));
             }

@@ -39,7 +39,7 @@ fn the_policy_of_the_chart_injects_it_into_pods_that_ask() {
         starts_first_ends_last_and_holds_no_job(namespace, &|app| asking(app, None));
         an_app_does_not_start_before_its_proxy(namespace, &|app| asking(app, Some("bindproxy-wrong")));
 
-        // The annotation adds one volume and one mount, and changes nothing else.
+        // The annotation adds one volume, one mount, and one variable, and changes nothing else.
         let mut with_secret = asking(pod("dry", restricted("true")), None);
         with_secret["spec"]["automountServiceAccountToken"] = false.into();
         let mut expected = admitted(namespace, &with_secret);
@@ -49,6 +49,9 @@ fn the_policy_of_the_chart_injects_it_into_pods_that_ask() {
         let mount = json!({"name": "bindproxy-secret", "mountPath": "/etc/bindproxy/secret", "readOnly": true});
         expected["volumes"].as_array_mut().unwrap().push(volume);
         expected["initContainers"][0]["volumeMounts"].as_array_mut().unwrap().push(mount);
+        let token = json!({"secretKeyRef": {"name": "keys", "key": "admin.token", "optional": true}});
+        let token = json!({"name": "BINDPROXY_LOOPBACK_TOKEN", "valueFrom": token});
+        expected["initContainers"][0]["env"].as_array_mut().unwrap().push(token);
         assert_eq!(admitted(namespace, &with_secret), expected);
 
         // Who does not ask is left alone, also in a namespace where others may.

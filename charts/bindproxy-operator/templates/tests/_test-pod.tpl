@@ -1,12 +1,13 @@
 {{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- /*
-A pod of `helm test`: dict "root" $ "name" N "args" [..]. It retries for two minutes, since proxies need some time after an install.
+A pod of `helm test`: dict "root" $ "name" N "args" [..]. With "ca", it mounts that ConfigMap, and also needs "namespace" and
+"pullSecrets". It retries for two minutes, since proxies need some time after an install.
 */ -}}
 {{- define "bindproxy-operator.testPod" -}}
 apiVersion: v1
 kind: Pod
 metadata:
-  {{- include "bindproxy-operator.metadata" (dict "root" .root "name" .name
+  {{- include "bindproxy-operator.metadata" (dict "root" .root "name" .name "namespace" (.namespace | default (include "bindproxy-operator.namespace" .root))
         "labels" (dict "app.kubernetes.io/name" (printf "%s-test" (include "bindproxy-operator.name" .root)) "app.kubernetes.io/component" "test")
         "annotations" (dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded")) | nindent 2 }}
 spec:
@@ -17,7 +18,7 @@ spec:
   {{- if not (kindIs "invalid" .root.Values.hostUsers) }}
   hostUsers: {{ .root.Values.hostUsers }}
   {{- end }}
-  {{- with .root.Values.imagePullSecrets }}
+  {{- with ternary .pullSecrets .root.Values.imagePullSecrets (hasKey . "pullSecrets") }}
   imagePullSecrets:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -44,5 +45,9 @@ spec:
       {{- with .root.Values.securityContext }}
       securityContext:
         {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .ca }}
+      volumeMounts: [{name: ca, mountPath: /etc/bindproxy/ca, readOnly: true}]
+  volumes: [{name: ca, configMap: {name: {{ . }}}}]
       {{- end }}
 {{- end }}

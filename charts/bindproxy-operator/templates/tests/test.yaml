@@ -1,21 +1,34 @@
 {{- include "bindproxy-operator.restoreDefaults" . -}}
 {{- if .Values.tests.enabled }}
-{{- $places := list }}
+{{- $pods := list }}
 {{- range $proxy, $object := .Values.bindProxies }}
-{{- /* Uses the first listener that takes plain LDAP, because the pod has no certificate authority and sends no PROXY header. */}}
-{{- $port := 0 }}
-{{- range ($object.spec.listeners | default (list (dict "port" 389))) }}
-{{- if and (not $port) (not .relay) (ne (.tls | default "Disabled") "LDAPS") (eq ((.proxyProtocol).mode | default "Disabled") "Disabled") }}
-{{- $port = .port }}
+{{- $spec := $object.spec }}
+{{- $namespace := default $.Release.Namespace $object.namespace }}
+{{- /* An existing BindProxy keeps its listeners if the values list none. */}}
+{{- $stored := (lookup "bindproxy.io/v1alpha1" "BindProxy" $namespace $proxy).spec }}
+{{- $listeners := $spec.listeners | default ($stored).listeners | default (list (dict "port" 636 "tls" "LDAPS")) }}
+{{- $tls := $spec.serverTLS | default dict }}
+{{- $canVerify := not (or $tls.secretRef $tls.certManager (eq ($tls.clientCertificate | default "") "Required")) }}
+{{- /* Uses the first listener that needs no PROXY header, and for LDAPS no other CA than the operator's. */}}
+{{- $pod := dict }}
+{{- range $listeners }}
+{{- $args := list "probe" "--ldap" (printf "%s.%s.svc:%v" $proxy $namespace .port) }}
+{{- if or $pod .relay (eq ($spec.mode | default "") "Sidecar") (ne ((.proxyProtocol).mode | default "Disabled") "Disabled") }}
+{{- else if ne (.tls | default "Disabled") "LDAPS" }}
+{{- $pod = dict "args" $args }}
+{{- else if $canVerify }}
+{{- $pod = dict "args" (concat $args (list "--tls" "--ca" "/etc/bindproxy/ca/ca.crt")) "ca" (printf "%s-server-ca" $proxy) "namespace" $namespace "pullSecrets" ($spec.image).pullSecrets }}
 {{- end }}
 {{- end }}
-{{- if $port }}
-{{- $places = append $places (printf "%s.%s.svc:%v" $proxy (default $.Release.Namespace $object.namespace) $port) }}
+{{- if $pod }}
+{{- $pods = append $pods $pod }}
 {{- end }}
 {{- end }}
-{{- range $index, $place := concat $places .Values.tests.ldap }}
+{{- range .Values.tests.ldap }}
+{{- $pods = append $pods (dict "args" (list "probe" "--ldap" .)) }}
+{{- end }}
+{{- range $index, $pod := $pods }}
 ---
-{{ include "bindproxy-operator.testPod" (dict "root" $ "name" (printf "%s-test-%d" (include "bindproxy-operator.fullname" $) $index)
-     "args" (list "probe" "--ldap" $place)) }}
+{{ include "bindproxy-operator.testPod" (merge (dict "root" $ "name" (printf "%s-test-%d" (include "bindproxy-operator.fullname" $) $index)) $pod) }}
 {{- end }}
 {{- end }}

@@ -48,10 +48,10 @@ fn service_port(proxy: &ValidatedBindProxy, port: &ListenerPort) -> ServicePort 
 /// Returns the IANA name of the protocol, or `tcp` if a PROXY header comes first or the protocol is not known. Without
 /// a name, a service mesh waits for the client's first bytes, and protocols in which the server speaks first hang.
 fn app_protocol(proxy: &ValidatedBindProxy, port: &ListenerPort) -> Option<&'static str> {
-    let listener = proxy.spec.listeners.iter().find(|listener| listener.name == port.name)?;
+    let listener = proxy.spec.effective_listeners().into_iter().find(|listener| listener.name == port.name)?;
     match (&listener.relay, listener.proxy_protocol.mode) {
         (Some(_), _) | (None, ProxyProtocolMode::V1 | ProxyProtocolMode::V2) => Some("tcp"),
-        (None, ProxyProtocolMode::Disabled) => listener.tls.scheme(),
+        (None, ProxyProtocolMode::Disabled) => listener.tls().scheme(),
     }
 }
 
@@ -78,7 +78,7 @@ mod tests {
         );
         assert_eq!(
             service["spec"]["ports"],
-            json!([{ "name": "ldap", "port": 389, "targetPort": "ldap", "protocol": "TCP", "appProtocol": "ldap" }])
+            json!([{ "name": "ldaps", "port": 636, "targetPort": "ldaps", "protocol": "TCP", "appProtocol": "ldaps" }])
         );
     }
 

@@ -13,7 +13,7 @@ use std::mem::take;
 use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use bindproxy_certificates::{CertificateError, ClusterCertificates};
+use bindproxy_certificates::{CertificateError, Issued};
 use bindproxy_config::peer_uri;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
@@ -48,10 +48,10 @@ pub enum ClusterMaterialError {
 }
 
 impl ClusterMaterial {
-    /// Generates new keys and a certificate for the cluster `cluster_name`, valid for ten years from `now_unix`.
+    /// Generates new keys and a certificate for the cluster `cluster_name`.
     pub fn generate(cluster_name: &str, now_unix: i64) -> Result<Self, ClusterMaterialError> {
-        let ClusterCertificates { authority, member } =
-            ClusterCertificates::generate(&peer_uri(cluster_name), now_unix)?;
+        let Issued { authority, fingerprint: _, leaf: member } =
+            bindproxy_certificates::cluster(&peer_uri(cluster_name), now_unix)?;
         Ok(Self {
             hash_key: hash_key()?,
             ca_certificate: authority,
@@ -85,6 +85,11 @@ pub fn cluster_secret(identity: &Identity, material: ClusterMaterial) -> Secret 
         ])),
         string_data: None,
     }
+}
+
+/// Returns a token for the admin API of sidecars.
+pub fn token() -> Result<String, ClusterMaterialError> {
+    Ok(hash_key()?.to_string())
 }
 
 fn hash_key() -> Result<Zeroizing<String>, ClusterMaterialError> {
@@ -179,14 +184,13 @@ mod tests {
     }
 
     #[test]
-    fn the_certificate_lasts_ten_years_and_tolerates_a_clock_that_is_behind() {
+    fn the_certificate_does_not_expire_and_tolerates_a_clock_that_is_behind() {
         let secret = secret(NOW);
         let ca = file(&secret, "ca.crt");
-        for now in [NOW - 3500, NOW, NOW + 9 * YEAR] {
+        for now in [NOW - 3500, NOW, NOW + 11 * YEAR, NOW + 1_000 * YEAR] {
             assert_eq!(check(&secret, ca, "mail/corp", now), Ok(()));
         }
         assert_eq!(check(&secret, ca, "mail/corp", NOW - 3700), Err(PeerError::NotYetValid));
-        assert_eq!(check(&secret, ca, "mail/corp", NOW + 11 * YEAR), Err(PeerError::Expired));
     }
 
     #[test]

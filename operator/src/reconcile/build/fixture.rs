@@ -118,7 +118,7 @@ pub(super) fn full() -> ValidatedBindProxy {
 /// The BindProxy `corp` in the namespace `mail`.
 pub(super) fn from_yaml(spec: &str) -> ValidatedBindProxy {
     let spec: BindProxySpec = serde_saphyr::from_str(spec).unwrap();
-    let ports = spec.listeners.iter().map(|listener| ListenerPort {
+    let ports = spec.effective_listeners().into_iter().map(|listener| ListenerPort {
         name: listener.name.clone(),
         service: listener.port,
         container: match listener.port {
@@ -157,6 +157,7 @@ pub(super) fn from_yaml(spec: &str) -> ValidatedBindProxy {
         },
         makes_cluster_secret: true,
         certificate: None,
+        issued_names: None,
         monitoring: MonitoringKinds::default(),
         cluster_domain: "cluster.local".to_owned(),
         operator_namespace: "bindproxy-system".to_owned(),

@@ -7,6 +7,7 @@ mod certificate;
 mod client_service;
 pub mod cluster_secret;
 mod config_map;
+mod member;
 mod monitoring;
 mod network_policy;
 mod objects;
@@ -33,11 +34,12 @@ use super::validated::ValidatedBindProxy;
 use crate::rights::Right;
 
 pub use cluster_secret::{ClusterMaterial, cluster_secret};
+pub use member::member;
 pub use objects::{Objects, SidecarObjects};
 pub use pod_template::{
     OWN_PORT_NAMES, PEERS_SERVICE_VARIABLE, REQUIRE_DIRECTORY_VARIABLE, RESTART_HASH, pod_template,
 };
-pub use sidecar::{is_current, revision_of, sidecar};
+pub use sidecar::{is_current, revision_of, sidecar, token_of, with_token};
 
 pub use crate::sidecar_pod::CONTAINER;
 

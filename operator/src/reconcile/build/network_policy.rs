@@ -172,7 +172,7 @@ mod tests {
         );
         let ingress = &policy["spec"]["ingress"];
         assert_eq!(policy["spec"]["policyTypes"], json!(["Ingress", "Egress"]));
-        assert_eq!(ingress[0], json!({ "ports": [{ "protocol": "TCP", "port": 3389 }] }));
+        assert_eq!(ingress[0], json!({ "ports": [{ "protocol": "TCP", "port": 3636 }] }));
         assert_eq!(ingress[1], json!({ "from": [instance()], "ports": [{ "protocol": "TCP", "port": 7946 }] }));
         assert_eq!(
             ingress[2],

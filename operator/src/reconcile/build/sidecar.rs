@@ -1,5 +1,6 @@
 //! The sidecar that the operator publishes for the pods of an application.
 
+use bindproxy_client::LOOPBACK_TOKEN_VARIABLE;
 use k8s_openapi::api::core::v1::{
     ConfigMapProjection, Container, ContainerPort, EnvVar, EnvVarSource, KeyToPath, ObjectFieldSelector, Probe,
     ProjectedVolumeSource, SeccompProfile, SecretProjection, Volume, VolumeMount, VolumeProjection,
@@ -34,7 +35,7 @@ pub fn sidecar(proxy: &ValidatedBindProxy, config_map: &str) -> Sidecar {
     let here = short_hash(&json!([container, files, image_pull_secrets]));
     use_namespace_of_pod(container.env.get_or_insert_default(), proxy);
     // The name of the ConfigMap stands for the options that need a restart, but also for the namespace.
-    let restart_only = json!([proxy.spec.listeners, proxy.spec.cluster.port]);
+    let restart_only = json!([proxy.spec.effective_listeners(), proxy.spec.cluster.port]);
     let anywhere = short_hash(&json!([container, volume(proxy, ""), image_pull_secrets, restart_only]));
     container.env.get_or_insert_default().push(variable(REVISION_VARIABLE, &format!("{here}.{anywhere}")));
     Sidecar { container: json!(container), volume: files, image_pull_secrets }
@@ -61,12 +62,29 @@ fn use_namespace_of_pod(variables: &mut Vec<EnvVar>, proxy: &ValidatedBindProxy)
     variables.insert(0, EnvVar { name: NAMESPACE_VARIABLE.to_owned(), value: None, value_from });
 }
 
-pub fn revision_of(sidecar: &Sidecar) -> Option<&str> {
-    let variables = sidecar.container.get("env").and_then(Value::as_array)?;
-    variables.iter().find(|it| it["name"] == REVISION_VARIABLE)?.get("value")?.as_str()
+/// Adds the token for the admin API. It is not part of the revision: the plugin reads it from each pod, so a saved
+/// patch with another token is still current.
+pub fn with_token(mut sidecar: Sidecar, token: &str) -> Sidecar {
+    if let Some(Value::Array(variables)) = sidecar.container.get_mut("env") {
+        variables.push(json!(variable(LOOPBACK_TOKEN_VARIABLE, token)));
+    }
+    sidecar
 }
 
-fn container(proxy: &ValidatedBindProxy) -> Container {
+pub fn token_of(sidecar: &Sidecar) -> Option<&str> {
+    value_of(sidecar, LOOPBACK_TOKEN_VARIABLE)
+}
+
+pub fn revision_of(sidecar: &Sidecar) -> Option<&str> {
+    value_of(sidecar, REVISION_VARIABLE)
+}
+
+fn value_of<'a>(sidecar: &'a Sidecar, variable: &str) -> Option<&'a str> {
+    let variables = sidecar.container.get("env").and_then(Value::as_array)?;
+    variables.iter().find(|it| it["name"] == variable)?.get("value")?.as_str()
+}
+
+pub(super) fn container(proxy: &ValidatedBindProxy) -> Container {
     let mut container = pod_template::container(proxy, proxy.spec.pod.as_ref().and_then(|pod| pod.resources.clone()));
     if proxy.spec.rollout.require_directory {
         // A later `kubectl patch` can change a variable, but cannot remove it.
@@ -114,7 +132,7 @@ fn container(proxy: &ValidatedBindProxy) -> Container {
 /// Deployment would keep referring to a Secret that the BindProxy no longer uses.
 ///
 /// The sidecar's user is not known, so the files are readable by all users of its container.
-fn volume(proxy: &ValidatedBindProxy, config_map: &str) -> Volume {
+pub(super) fn volume(proxy: &ValidatedBindProxy, config_map: &str) -> Volume {
     let configuration = Mount {
         volume: String::new(),
         folder: CONFIG_FOLDER.to_owned(),

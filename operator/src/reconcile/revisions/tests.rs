@@ -14,7 +14,7 @@ use crate::reconcile::validate::validate;
 use crate::settings::Defaults;
 
 fn proxy(change: &Value) -> ValidatedBindProxy {
-    let mut spec = json!({"upstreams": [upstream("dc1", "first-ca")]});
+    let mut spec = json!({"upstreams": [upstream("dc1", "first-ca")], "listeners": [{"name": "ldap", "port": 389}]});
     spec.as_object_mut().unwrap().extend(change.as_object().unwrap().clone());
     let metadata = json!({"name": "corp", "namespace": "mail", "uid": "8f6c", "generation": 1});
     let stored: BindProxy = serde_json::from_value(json!({"metadata": metadata, "spec": spec})).unwrap();

@@ -8,8 +8,10 @@ pub mod account_state_readable;
 pub mod available;
 pub mod certificates_valid;
 pub mod config_applied;
+mod first_contact;
 mod judgement;
 pub mod lockout_safe;
+mod member;
 pub mod peers_connected;
 pub mod progressing;
 pub mod ready;
@@ -62,10 +64,11 @@ pub fn status(
     let (peers_connected, peers) = peers_connected::judge(&situation);
     let relays_healthy = relays_healthy::judge(&situation);
     let account_state_readable = account_state_readable::judge(&situation);
-    let lockout_safe = lockout_safe::judge(&situation);
+    let lockout_safe = lockout_safe::judge(&situation, peers_connected.reason);
     let was_ready =
         situation.previous_condition(ConditionType::Ready).is_some_and(|before| before.status == Status::True.as_str());
-    let ready = ready::judge(spec, &accepted, &available, &config_applied, &peers_connected, was_ready);
+    let not_reached = first_contact::obstacle(&situation);
+    let ready = ready::judge(spec, &accepted, &available, &config_applied, &peers_connected, not_reached, was_ready);
 
     let conditions = ConditionType::ALL.map(|condition| {
         let judgement = match condition {
@@ -82,7 +85,7 @@ pub fn status(
             }
             ConditionType::LockoutSafe => lockout_safe.clone().map(lockout_safe::Reason::as_str),
             ConditionType::CertificatesValid => {
-                certificates_valid::judge(&situation).map(certificates_valid::Reason::as_str)
+                certificates_valid::judge(&situation, identity).map(certificates_valid::Reason::as_str)
             }
         };
         to_condition(&situation, identity, condition, &judgement)
@@ -116,6 +119,8 @@ pub fn status(
         upstream_summary: upstreams::summary(&situation, &upstreams),
         endpoints: endpoints(&situation, identity),
         certificate_not_after: certificate_not_after(&situation),
+        server_tls: previous.server_tls.clone(),
+        directory_reached: Some(first_contact::is_reached(&situation)),
         peers,
         upstreams,
         conditions: conditions.to_vec(),
@@ -185,10 +190,10 @@ fn endpoints(situation: &Situation<'_>, identity: &Identity) -> Vec<String> {
         Mode::Sidecar => format!("127.0.0.1:{}", container_port(listener.port)),
     };
     let url = |listener: &crate::crd::Listener| {
-        let scheme = listener.tls.scheme().filter(|_| listener.relay.is_none()).unwrap_or("tcp");
+        let scheme = listener.tls().scheme().filter(|_| listener.relay.is_none()).unwrap_or("tcp");
         format!("{scheme}://{}", address(listener))
     };
-    situation.spec.listeners.iter().map(url).collect()
+    situation.spec.effective_listeners().iter().map(url).collect()
 }
 
 /// Returns the earliest expiry date, or the previous one while no pod answers.

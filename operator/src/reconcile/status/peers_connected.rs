@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use bindproxy_status::{MemberState, PodStatus};
-use k8s_openapi::jiff::SignedDuration;
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::judgement::{Judgement, Status};
 use super::situation::{Situation, number, quoted};
@@ -53,14 +53,31 @@ struct View<'a> {
 }
 
 fn view<'a>(pod: &'a PodObservation, status: &'a PodStatus, ready: &BTreeSet<&'a str>) -> View<'a> {
-    let members = status.cluster.iter().flat_map(|cluster| &cluster.members);
-    let alive: BTreeSet<&str> =
-        members.filter(|member| member.state == MemberState::Alive).map(|member| member.name.as_str()).collect();
+    let alive = alive_members(status);
     View {
         pod: &pod.name,
         joined: status.cluster.as_ref().is_none_or(|cluster| cluster.joined),
         missing: ready.iter().copied().filter(|name| *name != pod.name && !alive.contains(name)).collect(),
     }
+}
+
+pub(super) fn alive_members(status: &PodStatus) -> BTreeSet<&str> {
+    let members = status.cluster.iter().flat_map(|cluster| &cluster.members);
+    members.filter(|member| member.state == MemberState::Alive).map(|member| member.name.as_str()).collect()
+}
+
+/// Counts the groups of ready pods that have no connection to each other.
+pub(super) fn groups(situation: &Situation<'_>) -> usize {
+    let mut groups: Vec<BTreeSet<&str>> = Vec::new();
+    for (pod, status) in situation.answers().filter(|(pod, _)| pod.ready) {
+        let mut group = alive_members(status);
+        group.insert(&pod.name);
+        let (apart, connected): (Vec<_>, Vec<_>) = groups.into_iter().partition(|other| other.is_disjoint(&group));
+        group.extend(connected.into_iter().flatten());
+        groups = apart;
+        groups.push(group);
+    }
+    groups.len()
 }
 
 fn with_views(situation: &Situation<'_>, ready: &BTreeSet<&str>, views: &[View<'_>]) -> Judgement<Reason> {
@@ -88,8 +105,11 @@ fn with_views(situation: &Situation<'_>, ready: &BTreeSet<&str>, views: &[View<'
 /// The last pod of a rollout may get the addresses of pods that are gone from DNS, and start alone. A restart of its
 /// container does not make a pod young again, or one that keeps crashing would hide a partition.
 fn is_young(situation: &Situation<'_>, name: &str) -> bool {
-    let created = situation.ready().find(|pod| pod.name == name).and_then(|pod| pod.created.as_ref());
-    created.is_some_and(|created| situation.now.duration_since(created.0) < JOINING_TIME)
+    situation.ready().any(|pod| pod.name == name && may_be_joining(pod, situation.now))
+}
+
+pub(super) fn may_be_joining(pod: &PodObservation, now: Timestamp) -> bool {
+    pod.created.as_ref().is_some_and(|created| now.duration_since(created.0) < JOINING_TIME)
 }
 
 /// Returns true if the first pods have only just begun to look for each other.

@@ -3,8 +3,8 @@
 //! It becomes true only when all pods are connected, because until then a wrong password can reach the directory once
 //! per pod. Later, a lost connection does not make it false.
 //!
-//! The directory servers do not count: when they are down, the proxies still answer from their cache, and removing them
-//! from service would make things worse. Only a new pod that is worse than the others is held back.
+//! It also waits until a pod has reached a directory server. A later outage does not count, because replacing the pods
+//! or rolling back would not end it. Only a new pod that is worse than the others is kept unready.
 //!
 //! A paused BindProxy is ready as long as its pods match the spec. Its reason is always `Paused`, so that a user sees
 //! it first.
@@ -23,12 +23,14 @@ pub enum Reason {
     PodsNotReady,
     /// Some pods do not run the current configuration; see `ConfigApplied`.
     ConfigPending,
+    /// No pod has ever reached a directory server; see `UpstreamsHealthy`.
+    DirectoryNotReached,
     /// `spec.paused` is true. `Ready` is still true if the pods match the spec.
     Paused,
     ScaledToZero,
 }
 
-named!(Reason { Ready, NotAccepted, PodsNotReady, ConfigPending, Paused, ScaledToZero });
+named!(Reason { Ready, NotAccepted, PodsNotReady, ConfigPending, DirectoryNotReached, Paused, ScaledToZero });
 
 pub fn judge(
     spec: &BindProxySpec,
@@ -36,6 +38,7 @@ pub fn judge(
     available: &Judgement<available::Reason>,
     config_applied: &Judgement<config_applied::Reason>,
     peers_connected: &Judgement<peers_connected::Reason>,
+    not_reached: Option<String>,
     was_ready: bool,
 ) -> Judgement<Reason> {
     let summary = if accepted.status != Status::True {
@@ -51,6 +54,8 @@ pub fn judge(
             Reason::PodsNotReady,
             format!("the pods are not all connected to each other yet: {}", peers_connected.message),
         )
+    } else if let Some(message) = not_reached {
+        Judgement::fails(Reason::DirectoryNotReached, message)
     } else {
         Judgement::holds(Reason::Ready, format!("{}; {}", available.message, config_applied.message))
     };

@@ -29,7 +29,12 @@ pub fn requeue_after(status: &BindProxyStatus, now: Timestamp, resync: Duration)
     if !is_under_way && of(ConditionType::Ready).is_some_and(|ready| ready.reason == "ScaledToZero") {
         return resync;
     }
-    if is_under_way || is_settling(ConditionType::ConfigApplied) || is_settling(ConditionType::Available) {
+    let awaits_directory = of(ConditionType::Ready).is_some_and(|ready| ready.reason == "DirectoryNotReached");
+    if is_under_way
+        || (awaits_directory && is_recent(ConditionType::Ready))
+        || is_settling(ConditionType::ConfigApplied)
+        || is_settling(ConditionType::Available)
+    {
         return INTERVAL_DURING_CHANGE.min(resync);
     }
     let must_be_true = [

@@ -1,6 +1,6 @@
 //! The input of all conditions, and functions that several of them need.
 
-use bindproxy_status::PodStatus;
+use bindproxy_status::{PodCertificate, PodStatus};
 use k8s_openapi::api::apps::v1::{StatefulSetSpec, StatefulSetStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
@@ -132,6 +132,12 @@ impl<'a> Situation<'a> {
             PodAnswer::Status(status) => Some((pod, &**status)),
             PodAnswer::NotAsked | PodAnswer::NoAnswer(_) => None,
         })
+    }
+
+    pub(super) fn expired_certificates(&self) -> impl Iterator<Item = &'a PodCertificate> {
+        let now = self.now;
+        let all = self.answers().flat_map(|(_, status)| &status.certificates);
+        all.filter(move |certificate| certificate.not_after.parse::<Timestamp>().is_ok_and(|end| end < now))
     }
 
     /// The pods that did not answer, with the reason.

@@ -63,8 +63,8 @@ fn configuration(
         upstreams,
         upstream_policy,
         relays,
-        listeners,
-        server_tls,
+        listeners: _,
+        server_tls: _,
         cache,
         search_cache,
         directory,
@@ -89,12 +89,13 @@ fn configuration(
     } = spec;
     let files = Files::of(spec);
     Ok(Config {
-        listeners: listeners
+        listeners: spec
+            .effective_listeners()
             .iter()
             .zip(ports)
             .map(|(from, port)| listener(from, port, *mode))
             .collect::<Result<_, _>>()?,
-        server_tls: server_tls.as_ref().map(|tls| config::ServerTls {
+        server_tls: spec.effective_server_tls().map(|tls| config::ServerTls {
             certificate_file: files.server_certificate.clone(),
             key_file: files.server_key.clone(),
             client_ca_file: tls.client_ca.as_ref().map(|_| files.client_ca.clone()),
@@ -176,7 +177,7 @@ fn search_rule(from: &crd::SearchRule) -> Result<config::SearchRule, TryFromIntE
 }
 
 fn listener(from: &Listener, port: &ListenerPort, workload: Mode) -> Result<config::Listener, TryFromIntError> {
-    let Listener { name, port: _, tls, require_tls, proxy_protocol, relay, cache_mode, when_down } = from;
+    let Listener { name, port: _, tls: _, require_tls, proxy_protocol, relay, cache_mode, when_down } = from;
     let version = match proxy_protocol.mode {
         ProxyProtocolMode::Disabled => None,
         ProxyProtocolMode::V1 => Some(config::ProxyProtocolMode::V1),
@@ -190,8 +191,8 @@ fn listener(from: &Listener, port: &ListenerPort, workload: Mode) -> Result<conf
         }),
         socket: None,
         mode: None,
-        tls: (*tls).into(),
-        require_tls: *require_tls,
+        tls: from.tls().into(),
+        require_tls: require_tls.unwrap_or_default(),
         proxy_protocol: version
             .map(|mode| config::ProxyProtocol { mode, trusted_cidrs: proxy_protocol.trusted_cidrs.clone() }),
         relay: relay.clone(),
@@ -415,7 +416,8 @@ fn default_application(spec: &BindProxySpec, identity: &Identity) -> Option<conf
         Mode::StatefulSet => false,
         Mode::Sidecar => spec.applications.is_empty(),
     };
-    let listeners: Vec<_> = spec.listeners.iter().filter(|it| it.relay.is_none()).map(|it| it.name.clone()).collect();
+    let listeners: Vec<_> =
+        spec.effective_listeners().into_iter().filter(|it| it.relay.is_none()).map(|it| it.name).collect();
     (is_wanted && !listeners.is_empty()).then(|| config::Application {
         name: identity.name.clone(),
         listeners,

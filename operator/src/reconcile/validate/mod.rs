@@ -9,8 +9,11 @@ mod mounts;
 mod ports;
 mod sidecar;
 
+use std::collections::BTreeSet;
+
+pub use self::mounts::server_certificate_mount;
 pub use self::ports::container_port;
-use crate::crd::{BindProxy, BindProxySpec, Mode};
+use crate::crd::{BindProxy, BindProxySpec, Mode, ServerTls};
 use crate::identity::Identity;
 use crate::reconcile::dereference::References;
 use crate::reconcile::outcome::{Refusal, RefusalReason};
@@ -52,6 +55,7 @@ pub fn validate(
         configuration,
         makes_cluster_secret,
         certificate,
+        issued_names: issued_names(spec, identity, &defaults.cluster_domain),
         monitoring,
         cluster_domain: defaults.cluster_domain.clone(),
         operator_namespace: defaults.operator_namespace.clone(),
@@ -96,6 +100,27 @@ fn certificate(
         }
     }
     Ok(Some(CertificateRequest { issuer: requested.issuer_ref.clone(), dns_names }))
+}
+
+/// The names of the status page are always included, so that enabling it needs no rotation.
+fn issued_names(spec: &BindProxySpec, identity: &Identity, cluster_domain: &str) -> Option<Vec<String>> {
+    let tls = spec.effective_server_tls().filter(ServerTls::is_issued_by_operator)?;
+    let namespace = &identity.namespace;
+    let suffixes = [
+        format!(".{namespace}.svc"),
+        format!(".{namespace}.svc.{cluster_domain}"),
+        format!(".{namespace}"),
+        String::new(),
+    ];
+    let mut names = Vec::new();
+    for service in [identity.main(), identity.status_page()] {
+        names.extend(suffixes.iter().map(|suffix| format!("{service}{suffix}")));
+    }
+    // For `kubectl port-forward`.
+    names.push("127.0.0.1".to_owned());
+    let additional: BTreeSet<String> = tls.dns_names.into_iter().filter(|name| !names.contains(name)).collect();
+    names.extend(additional);
+    Some(names)
 }
 
 fn service_names(spec: &BindProxySpec, identity: &Identity, cluster_domain: &str) -> Vec<String> {

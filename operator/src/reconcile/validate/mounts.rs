@@ -142,13 +142,19 @@ pub(super) fn mounts(spec: &BindProxySpec, identity: &Identity) -> Vec<Mount> {
             });
         }
     }
-    if let Some(ServerTls { secret_ref, cert_manager: _, client_ca, client_certificate: _, min_version: _ }) =
-        &spec.server_tls
+    if let Some(ServerTls {
+        secret_ref,
+        cert_manager,
+        dns_names: _,
+        client_ca,
+        client_certificate: _,
+        min_version: _,
+    }) = spec.effective_server_tls()
     {
-        let secret = secret_ref.as_ref().map_or_else(|| identity.server_tls_secret(), |secret| secret.name.clone());
-        mounts.push(secret_mount("server-tls", "server-tls", secret));
+        let of_cert_manager = cert_manager.map(|_| identity.server_tls_secret());
+        mounts.extend(secret_ref.map(|secret| secret.name).or(of_cert_manager).map(server_certificate_mount));
         if let Some(ca) = client_ca {
-            mounts.push(certificate_mount("client-ca", "client-ca", ca, CA));
+            mounts.push(certificate_mount("client-ca", "client-ca", &ca, CA));
         }
     }
     if let Some(secret) = spec.directory.as_ref().and_then(|directory| directory.credentials_secret_ref.as_ref()) {
@@ -170,6 +176,10 @@ pub(super) fn mounts(spec: &BindProxySpec, identity: &Identity) -> Vec<Mount> {
         }
     }
     mounts
+}
+
+pub fn server_certificate_mount(secret: String) -> Mount {
+    secret_mount("server-tls", "server-tls", secret)
 }
 
 fn secret_mount(volume: &str, folder: &str, secret: String) -> Mount {

@@ -20,8 +20,8 @@ pub fn container_port(service: i32) -> i32 {
 }
 
 pub(super) fn ports(spec: &BindProxySpec) -> Result<Vec<ListenerPort>, Refusal> {
-    let mut ports: Vec<ListenerPort> = Vec::with_capacity(spec.listeners.len());
-    for listener in &spec.listeners {
+    let mut ports: Vec<ListenerPort> = Vec::new();
+    for listener in &spec.effective_listeners() {
         let container = container_port(listener.port);
         let taken_by = ports
             .iter()

@@ -58,7 +58,7 @@ pub(super) fn check(spec: &BindProxySpec) -> Result<(), Refusal> {
         ("serverTLS.certManager", server_tls.as_ref().is_some_and(|tls| tls.cert_manager.is_some()), LOOPBACK),
         (
             "listeners[].proxyProtocol",
-            listeners.iter().any(|listener| listener.proxy_protocol.mode != ProxyProtocolMode::Disabled),
+            listeners.iter().flatten().any(|listener| listener.proxy_protocol.mode != ProxyProtocolMode::Disabled),
             LOOPBACK,
         ),
         ("networkPolicy", *network_policy != NetworkPolicy::default(), "it would also close the application's ports"),

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Offender {
-    /// The bind name, or its short hash if only members with an earlier version reported it.
+    /// The bind name, or its short hash if the name has no account and may be a password.
     pub name: String,
     /// The owner of the account, if the directory was asked and knows one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

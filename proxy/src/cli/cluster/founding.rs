@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use bindproxy_certificates::ClusterCertificates;
+use bindproxy_certificates::Issued;
 use rand::RngExt as _;
 use serde_json::json;
 use zeroize::Zeroizing;
@@ -142,8 +142,9 @@ impl Additions {
 
 fn new_files(additions: &Additions) -> Result<Vec<NewFile>, ClusterError> {
     let now_unix = Clock::start().unix_seconds();
-    let ClusterCertificates { authority, member } = ClusterCertificates::generate(&peer_uri(CLUSTER_NAME), now_unix)
-        .map_err(|error| ClusterError::Failed(error.to_string()))?;
+    let Issued { authority, fingerprint: _, leaf: member } =
+        bindproxy_certificates::cluster(&peer_uri(CLUSTER_NAME), now_unix)
+            .map_err(|error| ClusterError::Failed(error.to_string()))?;
     let mut files = vec![
         NewFile::new(CA_FILE, authority.as_bytes(), Secrecy::Public),
         NewFile::new(CERTIFICATE_FILE, member.certificate.as_bytes(), Secrecy::Public),

@@ -131,6 +131,14 @@ pub(super) fn next_steps(setup: &Setup, name: &str, output: &Output) -> Vec<Stri
         ));
         lines
             .push(format!("`kubectl bindproxy inject {name}` prints. Point the application at ldap://127.0.0.1:3389."));
+    } else {
+        lines.push(format!("Point your applications at ldaps://{name}.NAMESPACE.svc:636."));
+        if setup.inputs.server_tls.is_none() {
+            lines.push(format!(
+                "They must trust the CA in the ConfigMap {name}-server-ca. Mount its key ca.crt, or save"
+            ));
+            lines.push(format!("the output of `kubectl bindproxy ca {name}`."));
+        }
     }
     if !copies.is_empty() {
         lines.push(format!("Then delete {}, which only these commands need.", copies.join(" and ")));
@@ -150,13 +158,6 @@ fn from_file(key: &str, path: &Path) -> String {
 /// Returns the differences between this host and a pod that the inspection cannot see.
 fn warnings(setup: &Setup) -> Vec<String> {
     let mut warnings = Vec::new();
-    if setup.inputs.server_tls.is_none() && !setup.inputs.is_sidecar {
-        warnings.push(
-            "Warning: Clients send passwords to this BindProxy in cleartext. To enable TLS, use --certificate-file and \
-             --key-file."
-                .to_owned(),
-        );
-    }
     for server in &setup.servers {
         let place = &server.url.place;
         if server.url.is_loopback() {

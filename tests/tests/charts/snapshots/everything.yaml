@@ -176,7 +176,7 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch]
-  # The hashing key and the certificate for connections between pods are created once. The operator never reads a Secret.
+  # The hashing key and the certificates are created once. The operator never reads a Secret.
   # (A role cannot limit "create" to a name.)
   - apiGroups: [""]
     resources: [secrets]
@@ -560,6 +560,7 @@ metadata:
     team: identity
   annotations:
     example.org/owner: identity@example.org
+    helm.sh/resource-policy: keep
 spec:
   failurePolicy: Fail
   # Evaluate the policy again if a later policy or webhook changes the pod.
@@ -622,6 +623,9 @@ spec:
           [JSONPatch{op: "add", path: "/spec/volumes/-", value: {"name": dyn("bindproxy-config"), "configMap": dyn({"name": variables.configMap})}}])
           + (variables.secret == "" ? [] : [JSONPatch{op: "add", path: "/spec/initContainers/0/volumeMounts/-",
           value: {"name": dyn("bindproxy-secret"), "mountPath": dyn("/etc/bindproxy/secret"), "readOnly": dyn(true)}}])
+          + (variables.secret == "" ? [] : [JSONPatch{op: "add", path: "/spec/initContainers/0/env/-",
+          value: {"name": dyn("BINDPROXY_LOOPBACK_TOKEN"), "valueFrom": dyn({"secretKeyRef":
+          {"name": dyn(variables.secret), "key": dyn("admin.token"), "optional": dyn(true)}})}}])
           + (variables.secret == "" || has(object.spec.volumes) && object.spec.volumes.exists(v, v.name == "bindproxy-secret") ? [] :
           [JSONPatch{op: "add", path: "/spec/volumes/-", value: {"name": dyn("bindproxy-secret"), "secret": dyn({"secretName": variables.secret})}}])
 ---
@@ -643,6 +647,7 @@ metadata:
     team: identity
   annotations:
     example.org/owner: identity@example.org
+    helm.sh/resource-policy: keep
 spec:
   failurePolicy: Fail
   reinvocationPolicy: IfNeeded
@@ -651,6 +656,7 @@ spec:
     objectSelector:
       matchExpressions:
         - {key: bindproxy.io/sidecar, operator: Exists}
+        - {key: bindproxy.io/member, operator: DoesNotExist}
     resourceRules:
       - apiGroups: [""]
         apiVersions: [v1]
@@ -715,6 +721,7 @@ metadata:
     team: identity
   annotations:
     example.org/owner: identity@example.org
+    helm.sh/resource-policy: keep
 spec:
   policyName: bp-bpo-sidecar
   matchResources:
@@ -738,6 +745,7 @@ metadata:
     team: identity
   annotations:
     example.org/owner: identity@example.org
+    helm.sh/resource-policy: keep
 spec:
   policyName: bp-bpo-sidecar-by-label
   paramRef: {selector: {}, parameterNotFoundAction: Allow}
@@ -806,12 +814,14 @@ metadata:
     team: identity
   annotations:
     example.org/owner: identity@example.org
+    helm.sh/resource-policy: keep
 spec:
   failurePolicy: Fail
   matchConstraints:
     objectSelector:
       matchExpressions:
         - {key: bindproxy.io/sidecar, operator: Exists}
+        - {key: bindproxy.io/member, operator: DoesNotExist}
     resourceRules:
       - apiGroups: [""]
         apiVersions: [v1]
@@ -840,12 +850,14 @@ metadata:
     team: identity
   annotations:
     example.org/owner: identity@example.org
+    helm.sh/resource-policy: keep
 spec:
   failurePolicy: Fail
   matchConstraints:
     objectSelector:
       matchExpressions:
         - {key: bindproxy.io/sidecar, operator: Exists}
+        - {key: bindproxy.io/member, operator: DoesNotExist}
     resourceRules:
       - apiGroups: [""]
         apiVersions: [v1]
@@ -873,6 +885,7 @@ metadata:
     team: identity
   annotations:
     example.org/owner: identity@example.org
+    helm.sh/resource-policy: keep
 spec:
   policyName: bp-bpo-sidecar-by-label
   validationActions: [Deny]
@@ -893,6 +906,7 @@ metadata:
     team: identity
   annotations:
     example.org/owner: identity@example.org
+    helm.sh/resource-policy: keep
 spec:
   policyName: bp-bpo-sidecar-host-network
   validationActions: [Deny]
@@ -902,7 +916,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: bp-bpo-test-0
-  namespace: directories
+  namespace: mail
   labels:
     app.kubernetes.io/component: test
     app.kubernetes.io/instance: bp
@@ -938,7 +952,7 @@ spec:
     - name: probe
       image: "registry.example/bindproxy@sha256:fedcba9876543210fedcba9876543210fedcba9876543210fedcba9876543210"
       imagePullPolicy: IfNotPresent
-      args: ["probe","--ldap","corp.mail.svc:389"]
+      args: ["probe","--ldap","corp.mail.svc:636","--tls","--ca","/etc/bindproxy/ca/ca.crt"]
       resources:
         requests: {cpu: 10m, memory: 16Mi}
         limits: {memory: 64Mi}
@@ -948,6 +962,8 @@ spec:
           drop:
           - ALL
         readOnlyRootFilesystem: true
+      volumeMounts: [{name: ca, mountPath: /etc/bindproxy/ca, readOnly: true}]
+  volumes: [{name: ca, configMap: {name: corp-server-ca}}]
 ---
 # Source: bindproxy-operator/templates/tests/test.yaml
 apiVersion: v1

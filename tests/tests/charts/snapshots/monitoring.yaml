@@ -79,7 +79,7 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch]
-  # The hashing key and the certificate for connections between pods are created once. The operator never reads a Secret.
+  # The hashing key and the certificates are created once. The operator never reads a Secret.
   # (A role cannot limit "create" to a name.)
   - apiGroups: [""]
     resources: [secrets]

@@ -21,8 +21,12 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::Stopwatch;
 use bindproxy_tests::{process, releases, wait};
 
+use super::old_manifests::OldManifests;
+
 /// What a release makes beside the CRD, which stays.
 const KINDS: &str = "deployments,services,serviceaccounts,roles,rolebindings,clusterroles,clusterrolebindings";
+pub(super) const POLICIES: &str = "mutatingadmissionpolicybindings,mutatingadmissionpolicies,\
+    validatingadmissionpolicybindings,validatingadmissionpolicies";
 const CRD: &str = "bindproxies.bindproxy.io";
 
 /// Clients keep their connections all the time. `N-1` is the chart as it is, with a lower version, another definition and
@@ -114,7 +118,10 @@ fn an_update_from_the_previous_release_fails_no_login_and_forgets_no_failure() {
             ("pinned", format!("replicas: 1\nimage: {{tag: '{release}'}}")),
             ("on-delete", "replicas: 1\nrollout: {type: OnDelete}".to_owned()),
         ]
-        .map(|(name, spec)| namespace.bind_proxy(name, &format!("{spec}\nupstreams: [{}]", directory.clear("dc1"))));
+        .map(|(name, spec)| {
+            namespace.bind_proxy_as_written(name, &format!("{spec}\nupstreams: [{}]", directory.clear("dc1")))
+        });
+        let manifests = OldManifests::install(namespace);
         let clients = all.each_ref().map(|proxies| {
             proxies.ready();
             let user = |kind: &str| directory.slapd.add_user(&format!("update-{}-{kind}", proxies.name()), "right");
@@ -146,6 +153,7 @@ fn an_update_from_the_previous_release_fails_no_login_and_forgets_no_failure() {
         for (pod, hash) in hashes {
             assert_ne!(pod.statusz()["configHash"], hash, "{pod} has not loaded the change");
         }
+        manifests.expect_no_changed_listener();
         assert_eq!([pinned.incarnations(), on_delete.incarnations()], staying);
 
         for (proxies, (stale, logins, phone)) in all.iter().zip(clients) {
@@ -293,6 +301,8 @@ pub(super) fn changing_the_release(test: &str, body: impl FnOnce(&Namespace)) {
         let _gone =
             kubectl(&["delete", "pods", "--namespace", SYSTEM, "--selector", "app.kubernetes.io/component=test"]);
         let restored = catch_unwind(AssertUnwindSafe(|| cluster().install(&[])));
+        // Helm keeps them. A cluster without injection lacks these kinds.
+        let _gone = kubectl(&["delete", POLICIES, "--selector", &format!("app.kubernetes.io/instance={RELEASE}")]);
         if let Err(panic) = outcome.and(restored) {
             resume_unwind(panic);
         }

@@ -59,7 +59,7 @@ fn the_conditions_tell_a_healthy_bind_proxy_from_a_new_refused_paused_or_stopped
         "scaled to zero",
         &Case::settled().with(|case| {
             case.spec.replicas = 0;
-            case.observation = Observation { workload: set(0, 0).into(), pods: Vec::new(), failed_create: None };
+            case.observation = Observation { workload: set(0, 0).into(), pods: Vec::new(), ..Observation::default() };
         }),
         "Ready=False/ScaledToZero Accepted=True/Accepted Available=False/ScaledToZero Progressing=False/Complete \
          ConfigApplied=True/ScaledToZero UpstreamsHealthy=Unknown/NoPods PeersConnected=Unknown/NoPods",
@@ -97,7 +97,7 @@ fn available_tolerates_one_unready_pod_and_names_the_cause() {
         &Case::settled()
             .with(|case| {
                 case.spec.replicas = 2;
-                case.observation = Observation { workload: set(2, 2).into(), pods: pods(2), failed_create: None };
+                case.observation = Observation { workload: set(2, 2).into(), pods: pods(2), ..Observation::default() };
             })
             .with_pod(1, just_created),
         "Ready=True/Ready Available=True/PodsReady ConfigApplied=True/Applied PeersConnected=False/Joining",
@@ -106,7 +106,7 @@ fn available_tolerates_one_unready_pod_and_names_the_cause() {
         "the only one",
         &Case::healthy().with(|case| {
             case.spec.replicas = 1;
-            case.observation = Observation { workload: set(1, 1).into(), pods: pods(1), failed_create: None };
+            case.observation = Observation { workload: set(1, 1).into(), pods: pods(1), ..Observation::default() };
         }),
         "Ready=True/Ready PeersConnected=True/SinglePod",
     );
@@ -270,7 +270,7 @@ fn upstreams_healthy_gives_the_common_cause_or_else_the_extent_of_an_outage() {
         ([EntriesMissing; 3], [ConnectFailed; 3], "False/Degraded"),
     ];
     for (dc1, dc2, expected) in table {
-        let mut case = Case::healthy();
+        let mut case = Case::healthy().with(|case| case.previous.directory_reached = Some(true));
         for (pod, reasons) in dc1.into_iter().zip(dc2).enumerate() {
             let report = |name: &str, reason: UpstreamReason| match reason {
                 Healthy => up(name),

@@ -42,7 +42,7 @@ fn the_earliest_expiry_date_is_reported() {
 
 #[test]
 fn a_refused_or_paused_spec_keeps_the_applied_endpoints_and_hash() {
-    let listeners = |case: &mut Case| case.spec.listeners.truncate(1);
+    let listeners = |case: &mut Case| case.spec.listeners.as_mut().unwrap().truncate(1);
     let applied = Case::settled();
     for left_alone in [
         applied.clone().with(listeners).refused(RefusalReason::InvalidSpec),

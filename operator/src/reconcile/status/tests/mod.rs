@@ -3,6 +3,8 @@
 mod accounts;
 mod conditions;
 mod fields;
+mod first_contact;
+mod isolation;
 mod no_churn;
 mod over_time;
 mod relays;
@@ -60,7 +62,7 @@ impl Case {
             refusal: None,
             warnings: Vec::new(),
             withheld: Vec::new(),
-            observation: Observation { workload: set(3, 3).into(), pods: pods(3), failed_create: None },
+            observation: Observation { workload: set(3, 3).into(), pods: pods(3), failed_create: None, member: None },
             seconds: 0,
         }
     }
@@ -181,6 +183,7 @@ fn validated(spec: &BindProxySpec) -> ValidatedBindProxy {
         },
         makes_cluster_secret: true,
         certificate: None,
+        issued_names: None,
         monitoring: MonitoringKinds::default(),
         cluster_domain: "cluster.local".into(),
         operator_namespace: "bindproxy-system".into(),

@@ -71,7 +71,7 @@ fn a_scaling_is_progressing_until_the_number_of_pods_is_right() {
     });
     check("one more", &case, "Progressing=True/Scaling ConfigApplied=False/Pending");
     let case = next_reconcile(case, 1, |case| {
-        case.observation = Observation { workload: set(4, 4).into(), pods: pods(4), failed_create: None }
+        case.observation = Observation { workload: set(4, 4).into(), pods: pods(4), ..Observation::default() }
     });
     check(
         "four",
@@ -87,7 +87,7 @@ fn a_scaling_is_progressing_until_the_number_of_pods_is_right() {
         next_reconcile(case, 1, |case| case.observation.pods[2..].iter_mut().for_each(|pod| pod.terminating = true));
     check("going", &case, "Progressing=True/Scaling");
     let case = next_reconcile(case, 9, |case| {
-        case.observation = Observation { workload: set(2, 2).into(), pods: pods(2), failed_create: None }
+        case.observation = Observation { workload: set(2, 2).into(), pods: pods(2), ..Observation::default() }
     });
     check("two", &case, "Progressing=False/Complete Ready=True/Ready");
 }
@@ -212,7 +212,7 @@ fn a_watch_that_lags_does_not_hide_a_scaling() {
         "Progressing=True/Scaling ConfigApplied=False/Pending Ready=False/ConfigPending",
     );
     let case = next_reconcile(case, 9, |case| {
-        case.observation = Observation { workload: set(4, 4).into(), pods: pods(4), failed_create: None }
+        case.observation = Observation { workload: set(4, 4).into(), pods: pods(4), ..Observation::default() }
     });
     check("four", &case, "Progressing=False/Complete Ready=True/Ready");
 }

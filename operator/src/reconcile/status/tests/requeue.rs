@@ -31,7 +31,7 @@ fn pods_are_polled_often_during_a_change_and_seldom_while_healthy() {
     );
     let zero = Case::settled().with(|case| {
         case.spec.replicas = 0;
-        case.observation = Observation { workload: set(0, 0).into(), pods: Vec::new(), failed_create: None };
+        case.observation = Observation { workload: set(0, 0).into(), pods: Vec::new(), ..Observation::default() };
     });
     assert_eq!(seconds(&zero, 5), 30, "nobody is there, though the last pod went a moment ago");
 }

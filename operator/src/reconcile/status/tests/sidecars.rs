@@ -2,9 +2,15 @@
 
 use super::*;
 use crate::crd::{Mode, Sidecar};
-use crate::reconcile::observation::{PodToUpdate, Sidecars};
+use crate::reconcile::observation::{Member, PodToUpdate, Sidecars};
 
-fn with_sidecars(number: usize, change: impl FnOnce(&mut Sidecars)) -> Case {
+pub(super) fn member(change: impl FnOnce(&mut PodObservation)) -> Member {
+    let mut pod = PodObservation { name: "corp-member-0".to_owned(), ..pod(1, 2) };
+    change(&mut pod);
+    Member::Applied(Box::new(Observation { workload: set(1, 1).into(), pods: vec![pod], ..Observation::default() }))
+}
+
+pub(super) fn with_sidecars(number: usize, change: impl FnOnce(&mut Sidecars)) -> Case {
     let container = json!({"env": [{"name": "SIDECAR_REVISION", "value": "corp-new"}]});
     let published = Sidecar { container, volume: json!({}), image_pull_secrets: Vec::new() };
     let mut sidecars = Sidecars {
@@ -18,8 +24,12 @@ fn with_sidecars(number: usize, change: impl FnOnce(&mut Sidecars)) -> Case {
     change(&mut sidecars);
     Case::healthy().with(|case| {
         case.spec.mode = Mode::Sidecar;
-        case.observation =
-            Observation { workload: Workload::Sidecars(sidecars), pods: pods(number), failed_create: None };
+        case.observation = Observation {
+            workload: Workload::Sidecars(sidecars),
+            pods: pods(number),
+            failed_create: None,
+            member: Some(member(|_| ())),
+        };
     })
 }
 

@@ -22,7 +22,7 @@ fn warnings(case: &Case) -> Vec<String> {
 #[test]
 fn servers_are_not_called_healthy_until_every_pod_has_reached_them() {
     let none = all_report(Case::healthy(), |upstream| upstream.pending = true);
-    check("none has", &none, "UpstreamsHealthy=Unknown/NotAsked Ready=True/Ready");
+    check("none has", &none, "UpstreamsHealthy=Unknown/NotAsked Ready=False/DirectoryNotReached");
     assert_eq!(none.status().upstream_summary, None);
 
     let some = Case::healthy().with_pod(2, |pod| edit_answer(pod, |answer| answer.upstreams[1].pending = true));

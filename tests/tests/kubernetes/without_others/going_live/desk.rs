@@ -8,14 +8,14 @@ use std::process::Command;
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::{kubeconfig, program, repository};
 use bindproxy_tests::kubernetes::registry::Registry;
-use bindproxy_tests::kubernetes::released;
 use bindproxy_tests::process::{self, Process};
 use bindproxy_tests::programs;
-use bindproxy_tests::releases::Release;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::Stopwatch;
 
 use super::page::{self, Page};
+
+pub(super) const EARLIER: &str = "-earlier";
 
 pub(super) struct Desk {
     pub(super) page: Page,
@@ -41,32 +41,17 @@ impl Desk {
         Self { page, home, earlier_clone: Scratch::new("clone") }
     }
 
-    /// Makes `~/bindproxy` what the guide needs of a clone of `release`, after `make images`.
-    ///
-    /// The guide tags images with the version, and this checkout may still have that of the release. The clone's version
-    /// therefore ends with the commit, or the update would replace no pod.
-    pub(super) fn check_out(&self, release: Release) {
+    /// Makes `~/bindproxy` what the guide needs of a clone after `make images`, with a version that ends in [`EARLIER`].
+    pub(super) fn check_out_earlier(&self) {
         let clone = &self.earlier_clone;
-        let manifest = release.file("Cargo.toml");
-        let version = manifest.lines().find_map(|line| line.strip_prefix("version = ")).expect("a version");
-        let version = version.trim_matches('"');
-        let marked = format!("{version}-{release}");
-        let chart = released::chart(release, clone).join("Chart.yaml");
-        let description = fs::read_to_string(&chart).expect("read Chart.yaml");
-        fs::write(&chart, description.replace(version, &marked)).expect("write Chart.yaml");
-        clone.write(
-            "Cargo.toml",
-            manifest.replace(&format!("\nversion = \"{version}"), &format!("\nversion = \"{marked}")),
-        );
-        fs::create_dir(clone.join("deploy")).expect("make a folder");
-        let script = clone.write("deploy/project.sh", release.file("deploy/project.sh"));
-        process::run(Command::new("chmod").arg("+x").arg(script));
-        std::thread::scope(|scope| {
-            for (name, program) in [("bindproxy", release.binary()), ("bindproxy-operator", release.operator())] {
-                let archive = clone.join(&format!("target/images/{name}.tar"));
-                scope.spawn(move || released::pack(release, name, &program, &archive));
-            }
-        });
+        let mut copy = Command::new("cp");
+        copy.args(["--recursive", "--parents", "charts", "Cargo.toml", "deploy/project.sh", "target/images"]);
+        process::run(copy.arg(clone.path()).current_dir(repository()));
+        let version = env!("CARGO_PKG_VERSION");
+        for file in ["Cargo.toml", "charts/bindproxy-operator/Chart.yaml"] {
+            let text = fs::read_to_string(clone.join(file)).expect("read a file with the version");
+            clone.write(file, text.replace(version, &format!("{version}{EARLIER}")));
+        }
         symlink(clone.path(), self.clone_folder()).expect("link the clone");
     }
 

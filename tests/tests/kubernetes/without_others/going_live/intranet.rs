@@ -16,14 +16,14 @@ use super::directory::PASSWORD;
 const PAUSE_BETWEEN_ROUNDS: Duration = Duration::from_millis(300);
 
 /// Deploys it with this LDAP server and its authority, and returns the URL of its Service.
-pub(super) fn deploy(namespace: &Namespace, server: &str, ca: &str) -> String {
+pub(crate) fn deploy(namespace: &Namespace, server: &str, ca: &str) -> String {
     namespace.config_map("intranet-ca", &[("ca.crt", ca)]);
     namespace.apply(&include_str!("intranet.yaml").replace("@SERVER@", server));
     namespace.must(&["get", "service", "intranet", "-o", "jsonpath=http://{.spec.clusterIP}"])
 }
 
 /// Waits for the end of a rollout, and returns the URLs of the three pods.
-pub(super) fn pods(namespace: &Namespace) -> Vec<String> {
+pub(crate) fn pods(namespace: &Namespace) -> Vec<String> {
     namespace.must(&["rollout", "status", "deployment/intranet", "--timeout=5m"]);
     namespace.until("three pods of the application", PATIENCE, || {
         let all = namespace.list::<Pod>().into_iter();

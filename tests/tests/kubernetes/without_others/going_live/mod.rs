@@ -1,28 +1,25 @@
 //! Types the commands of docs/going-live-kubernetes.md, at a real slapd, with three pods of Apache and a Prometheus.
 //!
-//! An update needs two versions. So the reader starts with the previous release, and takes the guide's update as soon
-//! as her application has moved. All later steps run with this checkout.
+//! An update needs two versions. So the reader starts with this build under another version, and takes the guide's
+//! update as soon as her application has moved.
 
 mod desk;
-pub(super) mod directory;
-pub(super) mod intranet;
+pub(crate) mod directory;
+pub(crate) mod intranet;
 mod monitoring;
-pub(super) mod page;
+pub(crate) mod page;
 
 use std::fs;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::repository;
 use bindproxy_tests::kubernetes::kubectl::must;
 use bindproxy_tests::kubernetes::network::Name;
 use bindproxy_tests::kubernetes::registry::Registry;
-use bindproxy_tests::kubernetes::{
-    Namespace, alone_with_namespace, cluster, definitions, figures, installation, released,
-};
+use bindproxy_tests::kubernetes::{Namespace, Pod, alone_with_namespace, cluster, definitions, figures, installation};
 use bindproxy_tests::ports;
-use bindproxy_tests::releases::{self, Release};
 use bindproxy_tests::slapd::Slapd;
 
 use self::desk::Desk;
@@ -34,11 +31,10 @@ const REGISTRY: &str = "registry.example.org";
 
 #[test]
 #[cfg_attr(
-    any(not(e2e_full), lacks = "history", lacks = "own_cluster"),
-    ignore = "takes minutes, and needs the history of git and a cluster that was started here: make e2e-full"
+    any(not(e2e_full), lacks = "own_cluster"),
+    ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
 )]
 fn the_guide_leads_from_images_through_an_update_to_the_soft_lockout_and_back() {
-    let release = releases::previous();
     let own = cluster().own();
     alone_with_namespace("going-live", |namespace| {
         let directory = directory::start();
@@ -69,7 +65,7 @@ fn the_guide_leads_from_images_through_an_update_to_the_soft_lockout_and_back() 
         let desk = Desk::new(page, &registry);
         desk.home.write("ldap-ca.crt", directory.ca());
         let guide = Guide { desk, namespace, slapd: &directory.slapd };
-        installation::uninstalled_during(cluster(), || guide.follow(release));
+        installation::uninstalled_during(cluster(), || guide.follow());
     });
 }
 
@@ -80,18 +76,16 @@ struct Guide<'a> {
 }
 
 impl Guide<'_> {
-    fn follow(&self, release: Release) {
+    fn follow(&self) {
         let desk = &self.desk;
-        self.install(release);
+        self.install();
         self.start_in_shadow_mode();
         desk.run("LDAP_SERVER=ldaps://corp");
         self.update();
 
-        // The previous operator may warn of things that this one does not.
         let proxies = self.namespace.proxies("corp");
         let earlier_warnings = proxies.warnings();
         let pods = proxies.incarnations();
-        desk.compare("mail check");
         monitoring::with_the_prometheus_operator(desk, self.namespace);
         desk.edit("+  applications:");
         desk.compare("mail report");
@@ -111,7 +105,7 @@ impl Guide<'_> {
         desk.page.expect_all_taken();
     }
 
-    fn install(&self, release: Release) {
+    fn install(&self) {
         let desk = &self.desk;
         desk.run("openssl rand");
         directory::create_accounts(
@@ -121,7 +115,7 @@ impl Guide<'_> {
         );
         // `make e2e` has built the programs already.
         desk.page.take("sh", "cargo install");
-        desk.check_out(release);
+        desk.check_out_earlier();
         desk.run("skopeo copy");
         // The chart would leave the CRD alone while it belongs to the suite's release.
         must(&["annotate", "crd", "bindproxies.bindproxy.io", "--overwrite", "meta.helm.sh/release-name=bindproxy"]);
@@ -130,12 +124,11 @@ impl Guide<'_> {
 
     fn start_in_shadow_mode(&self) {
         let desk = &self.desk;
-        desk.run("openssl req");
+        desk.run("secret generic corp-reader");
         desk.run("cat >corp.yaml");
         desk.apply();
         self.settle();
-        // The page shows what this release prints, so the output is compared after the update.
-        desk.shell(&desk.page.with_own_names("kubectl bindproxy -n mail check"));
+        desk.compare("mail check");
         let _tunnel = desk.tunnel("service/corp ");
         desk.compare("ldapwhoami");
     }
@@ -151,7 +144,8 @@ impl Guide<'_> {
 
     fn update(&self) {
         let proxies = self.namespace.proxies("corp");
-        let earlier = || proxies.pods().iter().map(released::runs_earlier_release).collect::<Vec<_>>();
+        let is_earlier = |pod: &Pod| json!(pod.object().spec).to_string().contains(desk::EARLIER);
+        let earlier = || proxies.pods().iter().map(is_earlier).collect::<Vec<_>>();
         assert_eq!(earlier(), [true; 3]);
         self.desk.check_out_present();
         self.desk.run("skopeo copy");
@@ -201,7 +195,7 @@ impl Guide<'_> {
         let log = tunnel.log();
         let local = log.split_whitespace().find(|word| word.starts_with("127.0.0.1:")).expect("the tunnel's address");
         let host = format!("corp-status.{}.svc", self.namespace.name());
-        let curl = "curl -sSfL --max-time 60 --cacert server.crt -b cookies -c cookies -o page.html";
+        let curl = "curl -sSfL --max-time 60 --cacert corp-server-ca.crt -b cookies -c cookies -o page.html";
         self.desk.shell(&format!("{curl} --connect-to ::{local} https://{host}/"));
         let form = self.desk.read("page.html");
         let (_, token) = form.split_once("name=\"token\" value=\"").expect("a form to sign in");

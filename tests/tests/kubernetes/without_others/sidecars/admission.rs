@@ -1,4 +1,4 @@
-//! What the API server makes of labeled and patched pods. No pod runs.
+//! What the API server makes of labeled and patched pods. None of them runs.
 
 use serde_json::{Value, json};
 
@@ -98,7 +98,7 @@ fn a_patched_pod_has_the_pull_secrets_of_its_service_account_and_of_the_sidecar(
 
 fn private_bind_proxy(namespace: &Namespace) {
     let spec = "mode: Sidecar\nimage: {pullSecrets: [{name: proxy}]}\nupstreams: [{name: dc1, host: dc1.invalid}]";
-    namespace.bind_proxy("wiki", spec).condition("Ready", "True");
+    namespace.bind_proxy("wiki", spec).condition("Accepted", "True");
 }
 
 fn inject_wiki(namespace: &Namespace, failure_policy: &str) -> Policy {

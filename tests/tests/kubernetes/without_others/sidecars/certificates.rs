@@ -13,9 +13,10 @@ pub(super) fn renew(wiki: &Wiki<'_>) {
     const END: &str = "bindproxy_certificate_not_after_timestamp_seconds";
     let pod = wiki.pods().remove(0);
     let before = pod.metric(END, &[("role", "cluster")]);
-    wiki.run("rm keys/member.crt");
+    assert!(before > 253_000_000_000.0, "the first certificate does not expire");
+    wiki.shell(&format!("export DAYS=365\n{}", wiki.page.take("sh", "rm keys/member.crt")));
     wiki.namespace
-        .until("the new certificate", PATIENCE, || (pod.metric(END, &[("role", "cluster")]) > before).then_some(()));
+        .until("the new certificate", PATIENCE, || (pod.metric(END, &[("role", "cluster")]) < before).then_some(()));
 }
 
 /// The cluster has cert-manager's definition of a Certificate but not its controllers, so the test writes their Secret.
@@ -37,7 +38,7 @@ fn injected_sidecars_take_their_certificate_from_a_secret_of_cert_manager() {
         let mut wiki = Wiki::new(namespace, Setup::ByHand);
         wiki.ask_for_injection();
         wiki.template()["spec"]["volumes"] = json!(objects(&wiki.page.take("yaml", "projected")));
-        wiki.run("openssl rand");
+        wiki.run("openssl rand -base64");
         wiki.shell(&format!(
             "CLUSTER=wiki {:?} .
              kubectl create secret generic wiki-member --from-file=tls.crt=member.crt,tls.key=member.key,ca.crt

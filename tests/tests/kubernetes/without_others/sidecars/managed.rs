@@ -8,7 +8,7 @@ use bindproxy_tests::kubernetes::{Namespace, alone_with_namespace, cluster, inje
 use bindproxy_tests::slapd::Slapd;
 
 use super::wiki::{Setup, Wiki};
-use super::{EVICT, ONE_POD, ROLLOUT, TEN_PODS, guess, refused, replace_pods};
+use super::{EVICT, ONE_POD, ROLLOUT, TEN_PODS, expect_closed_api, guess, refused, replace_pods};
 use crate::sidecar::Policy;
 use crate::without_others::cached_dns::{CachedDns, INTRODUCED_WITHIN};
 use crate::without_others::going_live::intranet::logins_during;
@@ -24,6 +24,8 @@ fn an_old_password_costs_one_failure_through_a_rollout_and_an_eviction_of_the_on
         let mut wiki = Wiki::new(namespace, if policy.is_some() { Setup::Label } else { Setup::Inject });
         replace_pods(&mut wiki, &[ROLLOUT, ONE_POD, EVICT]);
         namespace.proxies("wiki").condition("Ready", "True");
+        expect_closed_api(&wiki);
+        assert!(wiki.shell("kubectl bindproxy explain hanna").contains("2 members answered"));
     });
 }
 
@@ -126,11 +128,11 @@ fn follow_the_page(mut wiki: Wiki<'_>) -> Wiki<'_> {
     proxies.condition("Ready", "True");
     proxies.condition("PeersConnected", "True");
     let printed = wiki.run("kubectl bindproxy explain");
-    for expected in ["10/10 pods", "10 members answered", "ok    Ready"] {
+    for expected in ["10/10 pods", "11 members answered", "ok    Ready"] {
         assert!(printed.contains(expected), "{expected}");
     }
     wiki.shell("kubectl bindproxy offenders; kubectl bindproxy flush hanna; kubectl bindproxy report --bundle bundle");
-    assert_eq!(wiki.shell("grep -c '^==== log of wiki-' bundle").trim(), "10");
+    assert_eq!(wiki.shell("grep -c '^==== log of wiki-' bundle").trim(), "11");
     wiki.shell(ONE_POD);
     wiki.wait_for_rollout();
     wiki

@@ -3,11 +3,13 @@
 mod admission;
 mod certificates;
 mod managed;
+mod member;
 mod mistakes;
 mod monitoring;
 mod rotation;
 mod saved_patch;
-mod wiki;
+mod uninstalled;
+pub(crate) mod wiki;
 mod workloads;
 
 use std::time::Duration;
@@ -141,7 +143,25 @@ fn guess(wiki: &Wiki<'_>) {
     refused(&urls, "lockout-test", PASSWORD);
 }
 
+/// Sends requests to the admin API from a container beside the sidecar, with the sidecar's own user.
+fn expect_closed_api(wiki: &Wiki<'_>) {
+    let curl =
+        "curl --silent --noproxy '*' --output /dev/null --write-out '%{http_code} ' http://127.0.0.1:9390/api/v1";
+    let script = format!("{curl}/locked; {curl}/flush --json '{{\"all\": true}}'; env | grep -c TOKEN; true");
+    let mut container = crate::sidecar::restricted(&script);
+    container["name"] = "application".into();
+    container["securityContext"]["runAsUser"] = 65_532.into();
+    let pod = wiki.pods()[0].name();
+    let patch = serde_json::json!({"spec": {"ephemeralContainers": [container]}}).to_string();
+    wiki.namespace.must(&["patch", "pod", &pod, "--subresource=ephemeralcontainers", "--patch", &patch]);
+    let log = wiki.namespace.until("the answers", PATIENCE, || {
+        Some(wiki.namespace.kubectl(&["logs", &pod, "-c", "application"]).output).filter(|log| log.ends_with('\n'))
+    });
+    assert_eq!(log, "401 401 0\n");
+}
+
 fn ask_as_the_help_desk(wiki: &Wiki<'_>) {
+    expect_closed_api(wiki);
     refused(&wiki.urls(), "alice", "stale");
     let printed = wiki.run("explain alice");
     assert!(printed.contains("10 members answered, and all of them agree."));

@@ -86,6 +86,8 @@ fn apply_the_folder(wiki: &Wiki<'_>, phone: &str) {
     wiki.shell("kubectl apply -k .");
     wiki.wait_until_whole(FIRST_MEETING_WITHIN);
     wiki.namespace.proxies("wiki").condition("Ready", "True");
+    wiki.namespace.proxies("wiki").condition("LockoutSafe", "True");
+    wiki.shell("kubectl bindproxy explain alice");
     let urls = wiki.urls();
     assert_eq!(log_in(&urls, "alice", PASSWORD), ["200"; 3]);
 
@@ -110,7 +112,7 @@ fn upgrade(patched: &Wiki<'_>, release: Release) {
     replace_pods(&mut labeled, &[]);
     let both = [patched, &labeled];
     let containers = "jsonpath={.items[*].status['initContainerStatuses','containerStatuses'][*].containerID}";
-    let running = || both.map(|wiki| wiki.namespace.must(&["get", "pods", "-o", containers]));
+    let running = || both.map(|wiki| wiki.namespace.must(&["get", "pods", "-l", "app=wiki", "-o", containers]));
     let before = running();
     assert!(before.iter().all(|ids| ids.matches("://").count() == 6), "{before:?}");
 

@@ -1,11 +1,13 @@
 //! The example of the page with Apache as its application, and the folder in which its reader types.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use bindproxy_operator::identity::MEMBER_LABEL;
 use k8s_openapi::api::core::v1 as core;
+use kube::ResourceExt as _;
 use serde_json::{Value, json};
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
@@ -147,23 +149,7 @@ impl<'a> Wiki<'a> {
 
     pub(super) fn shell(&self, commands: &str) -> String {
         self.folder.write("wiki.yaml", json!({"apiVersion": "v1", "kind": "List", "items": self.objects}).to_string());
-        let tools = r#"helm() { command "$HELM" "$@"; }
-            kubectl() {
-                local program=$KUBECTL
-                if [ "$1" = bindproxy ]; then program=$PLUGIN; shift; fi
-                if [ "$1" = -n ]; then command "$program" "$@"; else command "$program" -n "$NAMESPACE" "$@"; fi
-            }"#;
-        let mut bash = Command::new("bash");
-        bash.args(["-e", "-o", "pipefail", "-c", &format!("{tools}\n{commands}")])
-            .current_dir(self.folder.path())
-            .env("KUBECTL", program("KUBECTL", "kubectl"))
-            .env("PLUGIN", &self.plugin)
-            .env("HELM", program("HELM", "helm"))
-            .env("KUBECONFIG", kubeconfig().expect("a cluster"))
-            .env("NAMESPACE", self.namespace.name());
-        let output = process::run(&mut bash);
-        println!("$ {}\n{output}", commands.trim_end());
-        output
+        shell_with(&self.plugin, self.namespace, &self.folder, commands)
     }
 
     pub(super) fn ask(&self, command: &str) -> Value {
@@ -171,10 +157,13 @@ impl<'a> Wiki<'a> {
         serde_json::from_str(&answer).expect("JSON")
     }
 
-    /// Returns the pods that are not being deleted.
+    fn pods_of_application(&self) -> impl Iterator<Item = core::Pod> {
+        self.namespace.list::<core::Pod>().into_iter().filter(|pod| !pod.labels().contains_key(MEMBER_LABEL))
+    }
+
+    /// Returns the application's pods that are not being deleted.
     pub(super) fn pods(&self) -> Vec<Pod> {
-        let all = self.namespace.list::<core::Pod>().into_iter();
-        let staying = all.filter(|pod| pod.metadata.deletion_timestamp.is_none());
+        let staying = self.pods_of_application().filter(|pod| pod.metadata.deletion_timestamp.is_none());
         staying.map(|pod| Pod::new(self.namespace.name(), pod)).collect()
     }
 
@@ -202,9 +191,34 @@ impl<'a> Wiki<'a> {
     pub(super) fn wait_until_old_pods_have_gone(&self) {
         let staying = self.pods().len();
         self.namespace.until("the end of the old pods", PATIENCE, || {
-            (self.namespace.list::<core::Pod>().len() == staying).then_some(())
+            (self.pods_of_application().count() == staying).then_some(())
         });
     }
+}
+
+/// Types commands in `folder`, with `namespace` as the default of kubectl and the plugin.
+pub(crate) fn shell(namespace: &Namespace, folder: &Scratch, commands: &str) -> String {
+    shell_with(&programs::plugin(), namespace, folder, commands)
+}
+
+fn shell_with(plugin: &Path, namespace: &Namespace, folder: &Scratch, commands: &str) -> String {
+    let tools = r#"helm() { command "$HELM" "$@"; }
+        kubectl() {
+            local program=$KUBECTL
+            if [ "$1" = bindproxy ]; then program=$PLUGIN; shift; fi
+            if [ "$1" = -n ]; then command "$program" "$@"; else command "$program" -n "$NAMESPACE" "$@"; fi
+        }"#;
+    let mut bash = Command::new("bash");
+    bash.args(["-e", "-o", "pipefail", "-c", &format!("{tools}\n{commands}")])
+        .current_dir(folder.path())
+        .env("KUBECTL", program("KUBECTL", "kubectl"))
+        .env("PLUGIN", plugin)
+        .env("HELM", program("HELM", "helm"))
+        .env("KUBECONFIG", kubeconfig().expect("a cluster"))
+        .env("NAMESPACE", namespace.name());
+    let output = process::run(&mut bash);
+    println!("$ {}\n{output}", commands.trim_end());
+    output
 }
 
 fn knows_all(pod: &Pod, all: &[Pod]) -> bool {

@@ -111,14 +111,14 @@ fn pods_cannot_make_the_operator_write_many_or_foreign_config_maps() {
     });
 }
 
-fn with_bind_proxy(namespace: &Namespace) -> Wiki<'_> {
+pub(super) fn with_bind_proxy(namespace: &Namespace) -> Wiki<'_> {
     let wiki = Wiki::new(namespace, Setup::Inject);
     wiki.run("kubectl create configmap ldap-ca");
     wiki.run("kubectl apply -f bindproxy.yaml");
     wiki
 }
 
-fn workload(kind: &str) -> Value {
+pub(super) fn workload(kind: &str) -> Value {
     let labels = json!({"app": "wiki"});
     let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [restricted(WAIT)]}});
     let spec = json!({"replicas": 2, "selector": {"matchLabels": labels}, "template": template});
