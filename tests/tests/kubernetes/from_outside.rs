@@ -84,8 +84,8 @@ upstreams: [{}]
 logging: {{level: debug}}
 service: {{type: LoadBalancer, externalTrafficPolicy: Local, loadBalancerSourceRanges: ['{host}/32']}}
 listeners:
-- {{name: ldap, port: {LDAP}}}
-- {{name: balanced, port: {BALANCED}, proxyProtocol: {{mode: V2, trustedCIDRs: ['{host}/32']}}}}",
+- {{name: ldap, port: {LDAP}, tls: Disabled}}
+- {{name: balanced, port: {BALANCED}, tls: Disabled, proxyProtocol: {{mode: V2, trustedCIDRs: ['{host}/32']}}}}",
                 directory.clear("dc1"),
                 host = host()
             ),

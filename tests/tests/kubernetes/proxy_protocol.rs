@@ -70,9 +70,9 @@ fn the_proxy_header_is_accepted_from_trusted_networks_only() {
 upstreams: [{}]
 logging: {{level: debug}}
 listeners:
-- {{name: ldap, port: 389}}
-- {{name: trusting, port: {TRUSTING}, proxyProtocol: {{mode: V2, trustedCIDRs: ['{balancer}/32']}}}}
-- {{name: distrusting, port: {DISTRUSTING}, proxyProtocol: {{mode: V2, trustedCIDRs: ['192.0.2.0/24']}}}}",
+- {{name: ldap, port: 389, tls: Disabled}}
+- {{name: trusting, port: {TRUSTING}, tls: Disabled, proxyProtocol: {{mode: V2, trustedCIDRs: ['{balancer}/32']}}}}
+- {{name: distrusting, port: {DISTRUSTING}, tls: Disabled, proxyProtocol: {{mode: V2, trustedCIDRs: ['192.0.2.0/24']}}}}",
             directory.clear("dc1")
         );
         let proxies = namespace.bind_proxy("corp", &spec);

@@ -91,8 +91,9 @@ fn the_idle_operator_stays_below_100_mb_with_500_bind_proxies() {
             std::thread::sleep(Duration::from_secs(1));
             let (sets, services) = (namespace.list::<StatefulSet>(), namespace.list::<Service>());
             let (files, accounts) = (namespace.list::<ConfigMap>(), namespace.list::<ServiceAccount>());
-            // Each namespace has one of these two by itself.
-            sets.is_empty() && services.is_empty() && files.len() <= 1 && accounts.len() <= 1
+            let has_owner = |file: &ConfigMap| file.metadata.owner_references.is_some();
+            // Each namespace has a ServiceAccount by itself, and the ConfigMap of a CA outlives its BindProxy.
+            sets.is_empty() && services.is_empty() && !files.iter().any(has_owner) && accounts.len() <= 1
         });
         usual.back();
     });
