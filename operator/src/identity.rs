@@ -179,9 +179,12 @@ impl Identity {
         }
     }
 
-    /// Returns the metadata of an object that outlives the BindProxy.
+    /// Returns the metadata of an object that outlives the BindProxy. Argo CD would prune it, because it has no owner
+    /// and may have the instance label of an Application.
     pub fn metadata_without_owner(&self, name: String) -> ObjectMeta {
-        ObjectMeta { owner_references: None, ..self.metadata(name) }
+        let keep = [("sync-options", "Prune=false,Delete=false"), ("compare-options", "IgnoreExtraneous")];
+        let annotations = keep.map(|(name, value)| (format!("argocd.argoproj.io/{name}"), value.to_owned()));
+        ObjectMeta { owner_references: None, annotations: Some(annotations.into()), ..self.metadata(name) }
     }
 
     pub fn owns(&self, metadata: &ObjectMeta) -> bool {

@@ -113,10 +113,11 @@ groups:
 
   - alert: BindProxyPodWithoutUpstream
     # kubernetes-only: On hosts, BindproxyNoUpstream reports each proxy.
-    # A pod without a directory server stays ready, so only its own clients fail.
+    # A pod without a directory server stays ready, so only its own clients fail. The member of sidecars has none.
     expr: |-
       max by (namespace, bindproxy, pod) (bindproxy_upstream_up{$selector}) == 0
       unless on (namespace, bindproxy) max by (namespace, bindproxy) (bindproxy_upstream_up{$selector}) == 0
+      unless on (namespace, pod) label_replace(bindproxy_upstream_up{$selector}, "pod", "$1-member-0", "bindproxy", "(.+)")
     for: 5m
     labels:
       severity: critical

@@ -1315,7 +1315,9 @@ spec:
                 description: Pauses reconciliation. The operator makes no changes, and the pods keep running.
                 type: boolean
               pod:
-                description: Scheduling, labels, and resources of the pods.
+                description: |-
+                  Scheduling, labels, and resources of the pods. With `mode: Sidecar`, `resources` applies to the sidecars, and
+                  `labels`, `annotations`, `nodeSelector`, `tolerations`, and `dnsConfig` only to the operator's member.
                 properties:
                   affinity:
                     description: |-
@@ -3132,6 +3134,12 @@ spec:
                 self.mode == 'Sidecar' || has(self.listeners) || !has(oldSelf.listeners) ||
                 oldSelf.listeners.all(l, l.name == 'ldaps' && l.port == 636 && has(l.tls) && l.tls
                 == 'LDAPS')
+            - fieldPath: .serverTLS
+              message: "serverTLS cannot be removed, because no client trusts the certificate that would replace yours: keep it, or set `serverTLS: {}` to switch to the operator's certificate at once"
+              rule: >-
+                has(self.serverTLS) || !has(oldSelf.serverTLS) ||
+                !(has(oldSelf.serverTLS.secretRef) || has(oldSelf.serverTLS.certManager)) || self.mode == 'Sidecar' ||
+                (has(self.listeners) && self.listeners.all(l, !has(l.tls) || l.tls == 'Disabled'))
             - fieldPath: .serverTLS
               message: "serverTLS.secretRef is required for a sidecar with tls LDAPS, StartTLS or TLS: name a Secret, or set tls: Disabled on every listener"
               rule: >-

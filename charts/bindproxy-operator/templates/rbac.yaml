@@ -46,6 +46,10 @@
 - apiGroups: [""]
   resources: [events]
   verbs: [list]
+# The member of a cluster of sidecars starts only if it leaves the application enough of its quota.
+- apiGroups: [""]
+  resources: [resourcequotas]
+  verbs: [list]
 {{- if not (has "monitoring" $withheld) }}
 # For spec.monitoring (rbac.monitoring).
 - apiGroups: [monitoring.coreos.com]

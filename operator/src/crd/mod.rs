@@ -105,6 +105,9 @@ pub use upstream::{Discover, HealthCheck, Sharing, Upstream, UpstreamPolicy, Ups
     validation = Rule::new("self.mode == 'Sidecar' || has(self.listeners) || !has(oldSelf.listeners) || oldSelf.listeners.all(l, l.name == 'ldaps' && l.port == 636 && has(l.tls) && l.tls == 'LDAPS')")
         .message("listeners cannot be removed, because clients would lose their port: to keep cleartext, add `listeners: [{name: ldap, port: 389, tls: Disabled}]`; to serve only LDAPS, add `listeners: [{name: ldaps, port: 636, tls: LDAPS}]`")
         .field_path(".listeners"),
+    validation = Rule::new("has(self.serverTLS) || !has(oldSelf.serverTLS) || !(has(oldSelf.serverTLS.secretRef) || has(oldSelf.serverTLS.certManager)) || self.mode == 'Sidecar' || (has(self.listeners) && self.listeners.all(l, !has(l.tls) || l.tls == 'Disabled'))")
+        .message("serverTLS cannot be removed, because no client trusts the certificate that would replace yours: keep it, or set `serverTLS: {}` to switch to the operator's certificate at once")
+        .field_path(".serverTLS"),
     validation = Rule::new("self.mode != 'Sidecar' || !has(self.listeners) || self.listeners.all(l, !has(l.tls) || l.tls == 'Disabled') || (has(self.serverTLS) && (has(self.serverTLS.secretRef) || has(self.serverTLS.certManager)))")
         .message("serverTLS.secretRef is required for a sidecar with tls LDAPS, StartTLS or TLS: name a Secret, or set tls: Disabled on every listener")
         .field_path(".serverTLS"),
@@ -277,7 +280,8 @@ pub struct BindProxySpec {
     /// The log level, the log format, and the redaction of names in the log.
     #[serde(default)]
     pub logging: Logging,
-    /// Scheduling, labels, and resources of the pods.
+    /// Scheduling, labels, and resources of the pods. With `mode: Sidecar`, `resources` applies to the sidecars, and
+    /// `labels`, `annotations`, `nodeSelector`, `tolerations`, and `dnsConfig` only to the operator's member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<Pod>,
 }

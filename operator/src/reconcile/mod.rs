@@ -23,6 +23,7 @@ pub mod dereference;
 pub(crate) mod events;
 pub(crate) mod failure;
 pub mod keep_pods;
+mod member_quota;
 pub(crate) mod note_releases;
 pub(crate) mod observation;
 pub(crate) mod observe;
@@ -225,7 +226,7 @@ async fn reconcile_spec(
             let set = Some(AppliedWorkload::StatefulSet(Box::new(set)));
             Some(Member::Applied(Box::new(observe(set, ours.member_pods.clone()).await)))
         }
-        Some(Err(refusal)) => Some(Member::Refused(refusal.message)),
+        Some(Err(message)) => Some(Member::Refused(message)),
     };
     if let Ok(validated) = &mut validation {
         if let Some(error) = secret.error(identity, &observation) {
@@ -256,6 +257,9 @@ async fn fetch_and_validate(
     context: &Context,
 ) -> Result<Result<ValidatedBindProxy, Refusal>, ReconcileError> {
     let (spec, withheld) = (&bind_proxy.spec, &context.defaults.withheld_rights);
+    if let Some(refusal) = validate::closes_cleartext_port(spec, context.owned.of(identity).client_service.as_deref()) {
+        return Ok(Err(refusal));
+    }
     let fetched =
         dereference::dereference(&context.client, identity, spec, &context.owned, kinds.clone(), withheld).await;
     match fetched {
@@ -267,7 +271,7 @@ async fn fetch_and_validate(
 struct Workloads {
     main: AppliedWorkload,
     /// The member of a cluster of sidecars. The application does not depend on it, so its refusal is not one of the spec.
-    member: Option<Result<StatefulSet, Refusal>>,
+    member: Option<Result<StatefulSet, String>>,
 }
 
 /// Returns the workload, and `validated` with the refusals of other objects. Without the workload, the spec counts as
@@ -350,10 +354,12 @@ async fn apply_sidecars(
     if !has_config_map {
         return Ok(Ok((None, faults)));
     }
-    let member = match applier.member(build::member(validated, &config_map, applier.ours)).await {
-        Ok(set) => Ok(set),
-        Err(error) => Err(refusal::of_apply(&error).ok_or(error)?),
+    let member = match member_quota::obstacle(applier).await {
+        Ok(None) => applier.member(build::member(validated, &config_map, applier.ours)).await.map(Ok),
+        Ok(Some(obstacle)) => Ok(Err(obstacle)),
+        Err(error) => Err(error),
     };
+    let member = member.or_else(|error| refusal::of_apply(&error).map(|refusal| Err(refusal.message)).ok_or(error))?;
     Ok(Ok((Some(Workloads { main: AppliedWorkload::Sidecar(sidecar), member: Some(member) }), faults)))
 }
 

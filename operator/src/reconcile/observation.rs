@@ -22,7 +22,7 @@ pub struct Observation {
 #[derive(Clone, Debug)]
 pub enum Member {
     Applied(Box<Observation>),
-    /// The API server has rejected its StatefulSet, with this message.
+    /// Its StatefulSet cannot be applied, for this reason.
     Refused(String),
 }
 

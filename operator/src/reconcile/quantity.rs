@@ -4,6 +4,7 @@ use serde_json::Value;
 
 /// The API server rounds quantities to a billionth.
 const DECIMAL_PLACES: u32 = 9;
+pub const ONE: i128 = 10_i128.pow(DECIMAL_PLACES);
 
 /// Returns true if both values are the same quantity. An invalid quantity equals nothing.
 pub fn are_same(one: &Value, other: &Value) -> bool {
@@ -21,8 +22,8 @@ fn billionths(value: &Value) -> Option<i128> {
     }
 }
 
-/// Returns `None` also for values that are finer than a billionth or too large.
-fn parse(text: &str) -> Option<i128> {
+/// Returns billionths, and `None` also for values that are finer than that or too large.
+pub fn parse(text: &str) -> Option<i128> {
     let end = text.find(|c: char| !(c.is_ascii_digit() || matches!(c, '.' | '+' | '-'))).unwrap_or(text.len());
     let (number, suffix) = text.split_at_checked(end)?;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));

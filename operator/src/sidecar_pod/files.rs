@@ -61,11 +61,18 @@ impl Files {
     }
 }
 
-/// Returns the names of the Secrets in the sidecar's volume.
-pub fn secret_names(pod: &PodSpec) -> impl Iterator<Item = &str> {
-    let files = pod.volumes.iter().flatten().filter(|volume| volume.name == FILES_VOLUME);
-    let sources = files.flat_map(|volume| &volume.projected).flat_map(|projected| projected.sources.iter().flatten());
-    sources.flat_map(|source| &source.secret).map(|secret| secret.name.as_str())
+/// Gives each Secret of `volume` the generated name that it has in the pod `model`.
+pub fn copy_generated_names(volume: &mut Volume, model: &PodSpec) {
+    let Some(model) = model.volumes.iter().flatten().find(|volume| volume.name == FILES_VOLUME) else { return };
+    let Files(model) = Files::of_volume(model);
+    for projection in volume.projected.iter_mut().flat_map(|projected| projected.sources.iter_mut().flatten()) {
+        if let Some(source) = folder_and_source(projection).and_then(|(folder, _)| model.get(&folder))
+            && let Some(secret) = &mut projection.secret
+            && is_generated_from(&source.name, &secret.name)
+        {
+            secret.name.clone_from(&source.name);
+        }
+    }
 }
 
 fn folder_and_source(projection: &VolumeProjection) -> Option<(String, Source)> {
@@ -80,7 +87,7 @@ fn folder_and_source(projection: &VolumeProjection) -> Option<(String, Source)> 
 }
 
 /// `namePrefix` and `nameSuffix` add text on either side of `base`.
-pub fn is_generated_from(name: &str, base: &str) -> bool {
+fn is_generated_from(name: &str, base: &str) -> bool {
     let Some((stem, hash)) = name.rsplit_once('-') else { return false };
     stem.contains(base) && hash.len() == GENERATED_LENGTH && hash.chars().all(|one| GENERATED_ALPHABET.contains(one))
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bindproxy_operator::crd::{BindProxy, Mode, Sidecar};
 use bindproxy_operator::owned::Ours;
-use bindproxy_operator::reconcile::build::{build_for_sidecars, is_current, revision_of, sidecar};
+use bindproxy_operator::reconcile::build::{build_for_sidecars, is_current, member, revision_of, sidecar};
 use bindproxy_operator::reconcile::outcome::Refusal;
 use bindproxy_operator::reconcile::revisions::sidecars::make_room;
 use bindproxy_operator::reconcile::validated::ValidatedBindProxy;
@@ -79,7 +79,7 @@ fn fields_that_make_no_sense_are_rejected_by_name() {
         ("serverTLS: {certManager: {issuerRef: {name: a}}}", "serverTLS.certManager"),
         ("rollout: {type: OnDelete}", "rollout.type"),
         ("drain: {preStopSeconds: 1}", "drain.preStopSeconds"),
-        ("pod: {nodeSelector: {disk: ssd}}", "pod.nodeSelector"),
+        ("pod: {runtimeClassName: gvisor}", "pod.runtimeClassName"),
         ("image: {repository: example.org/other}", "image.repository"),
     ] {
         let refusal = wiki(text).expect_err(text);
@@ -173,4 +173,27 @@ fn a_sidecar_is_current_in_another_namespace_only_with_the_same_spec() {
     ] {
         assert!(!is_current_elsewhere(more), "{more}");
     }
+}
+
+#[test]
+fn the_member_takes_the_placement_from_the_spec_and_the_sidecar_does_not_change() {
+    let proxy = wiki("pod: {labels: {team: a}, annotations: {mesh: b}, tolerations: [{operator: Exists}]}").unwrap();
+    let template = &json!(member(&proxy, "config", &Ours::default()))["spec"]["template"];
+    assert_eq!(
+        (&template["metadata"]["labels"]["team"], &template["metadata"]["annotations"]["mesh"]),
+        (&json!("a"), &json!("b"))
+    );
+    assert_eq!(template["spec"]["tolerations"], json!([{"operator": "Exists"}]));
+    assert_eq!(published(&proxy), published(&wiki("").unwrap()));
+}
+
+#[test]
+fn the_member_mounts_a_generated_secret_only_in_place_of_its_own_base() {
+    let proxy =
+        wiki("directory: {credentialsSecretRef: {name: ldap}}, cache: {keySecretRef: {name: ldap-key}}").unwrap();
+    let own = json!(member(&proxy, "config", &Ours::default())).to_string();
+    let generated = own.replace(r#""ldap-key""#, r#""ldap-key-2456789bcd""#);
+    assert_ne!(own, generated);
+    let ours = Ours { member: Some(Arc::new(serde_json::from_str(&generated).unwrap())), ..Ours::default() };
+    assert_eq!(json!(member(&proxy, "config", &ours)).to_string(), generated);
 }

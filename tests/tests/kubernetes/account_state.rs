@@ -31,6 +31,10 @@ fn protect_with_init(namespace: &Namespace, directory: &Upstream, reader: &str) 
         namespace.run_in_shell(command, init.folder.path());
     }
     let proxies = namespace.proxies("first");
+    assert_eq!(proxies.ready().status().endpoints, [format!("ldaps://first.{}.svc:636", namespace.name())]);
+    // The clients of this harness do not use TLS.
+    proxies.patch("spec: {listeners: [{name: ldap, port: 389, tls: Disabled}]}");
+    proxies.reason("Progressing", "False", "Complete");
     proxies.reason("AccountStateReadable", "True", "Readable");
     let phone = directory.slapd.add_user("phone", "right");
     proxies.ready().teach(&phone, "old");

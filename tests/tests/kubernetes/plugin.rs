@@ -125,10 +125,10 @@ fn with_a_wrong_authority_the_servers_are_never_called_healthy_and_status_says_w
             assert_ne!(healthy.status, "True", "{}", healthy.message);
             (healthy.reason == "TLSVerifyFailed").then_some(())
         });
-        proxies.ready();
-        let status = Helpdesk::of(namespace).told(&["status"]);
+        proxies.reason("Ready", "False", "DirectoryNotReached");
+        let status = Helpdesk::of(namespace).asks(&["status"]).output;
         assert!(
-            status.contains("  Ready  ") && status.contains("UpstreamsHealthy=False/TLSVerifyFailed: dc1"),
+            status.contains("DirectoryNotReached") && status.contains("UpstreamsHealthy=False/TLSVerifyFailed: dc1"),
             "{status}"
         );
     });

@@ -10,17 +10,19 @@ use k8s_openapi::api::core::v1::{Container, PodSpec, PodTemplateSpec, Volume};
 use kube::core::ObjectMeta;
 
 use super::{label_selector, pod_template, sidecar};
+use crate::crd::Pod;
 use crate::identity::{INSTANCE, MEMBER_LABEL};
 use crate::owned::Ours;
 use crate::reconcile::pod_facts::has_condition;
 use crate::reconcile::validated::ValidatedBindProxy;
-use crate::sidecar_pod::files::{is_generated_from, secret_names};
+use crate::sidecar_pod::files::copy_generated_names;
 
 /// Builds the StatefulSet NAME-member.
 pub fn member(proxy: &ValidatedBindProxy, config_map: &str, ours: &Ours) -> StatefulSet {
     let identity = &proxy.identity;
     let selector = BTreeMap::from([(MEMBER_LABEL.to_owned(), identity.name.clone())]);
-    let mut labels = identity.labels();
+    let Pod { mut labels, annotations, .. } = proxy.spec.pod.clone().unwrap_or_default();
+    labels.extend(identity.labels());
     // The application often has the BindProxy's name, and its Service must not select this pod.
     labels.insert(INSTANCE.to_owned(), identity.member());
     labels.extend(identity.pod_selector());
@@ -51,7 +53,11 @@ pub fn member(proxy: &ValidatedBindProxy, config_map: &str, ours: &Ours) -> Stat
             pod_management_policy: Some("Parallel".to_owned()),
             revision_history_limit: Some(1),
             template: PodTemplateSpec {
-                metadata: Some(ObjectMeta { labels: Some(labels), ..ObjectMeta::default() }),
+                metadata: Some(ObjectMeta {
+                    labels: Some(labels),
+                    annotations: (!annotations.is_empty()).then_some(annotations),
+                    ..ObjectMeta::default()
+                }),
                 spec: Some(pod),
             },
             ..StatefulSetSpec::default()
@@ -66,11 +72,7 @@ fn use_generated_secrets(volume: &mut Volume, ours: &Ours) {
     let ready = ours.pods.iter().filter(|pod| has_condition(pod, "Ready"));
     let newest = ready.max_by_key(|pod| (&pod.metadata.creation_timestamp, &pod.metadata.name));
     let own = ours.member.as_ref().and_then(|set| set.spec.as_ref()?.template.spec.as_ref());
-    let Some(model) = newest.and_then(|pod| pod.spec.as_ref()).or(own) else { return };
-    let sources = volume.projected.iter_mut().flat_map(|projected| projected.sources.iter_mut().flatten());
-    for secret in sources.flat_map(|source| &mut source.secret) {
-        if let Some(generated) = secret_names(model).find(|name| is_generated_from(name, &secret.name)) {
-            generated.clone_into(&mut secret.name);
-        }
+    if let Some(model) = newest.and_then(|pod| pod.spec.as_ref()).or(own) {
+        copy_generated_names(volume, model);
     }
 }

@@ -3,7 +3,7 @@
 //! Until then, a wrong CA, host, or port makes every login fail, and nothing else tells it from an outage.
 
 use bindproxy_client::in_terms_of_spec;
-use bindproxy_status::UpstreamHealth;
+use bindproxy_status::{UpstreamHealth, UpstreamReason};
 
 use super::judgement::Status;
 use super::member::{self, State};
@@ -22,13 +22,24 @@ pub(super) fn obstacle(situation: &Situation<'_>) -> Option<String> {
     if situation.spec.upstreams.is_empty() || is_reached(situation) {
         return None;
     }
-    // Otherwise, a deployment that creates the application only after `Ready` would depend on the member.
-    if situation.live().next().is_none() && matches!(member::state(situation), State::Missing(_)) {
+    if situation.live().next().is_none() && only_a_sidecar_can_tell(situation) {
         return None;
     }
     let cause = reports(situation).find_map(|report| Some((&report.name, report.message.as_deref()?)));
     let cause = cause.map(|(name, message)| format!("; {name}: {}", quoted(&in_terms_of_spec(message))));
     Some(format!("no pod has reached a directory server yet{}", cause.unwrap_or_default()))
+}
+
+/// The application's pod may have a route or a hostname that the member lacks. A deployment that creates the application
+/// only after `Ready` would then wait forever.
+fn only_a_sidecar_can_tell(situation: &Situation<'_>) -> bool {
+    use UpstreamReason::{ConnectFailed, ConnectTimeout, DNSFailed};
+    let has_no_route = |it: &UpstreamHealth| matches!(it.reason, ConnectFailed | ConnectTimeout | DNSFailed);
+    match member::state(situation) {
+        State::Missing(_) => true,
+        State::Running(_, status) => status.upstreams.iter().any(has_no_route),
+        State::NotNeeded | State::Starting => false,
+    }
 }
 
 fn reports<'a>(situation: &Situation<'a>) -> impl Iterator<Item = &'a UpstreamHealth> {

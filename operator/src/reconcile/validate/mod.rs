@@ -7,12 +7,14 @@ mod conflicts;
 mod image;
 mod mounts;
 mod ports;
+mod served_port;
 mod sidecar;
 
 use std::collections::BTreeSet;
 
 pub use self::mounts::server_certificate_mount;
 pub use self::ports::container_port;
+pub use self::served_port::closes_cleartext_port;
 use crate::crd::{BindProxy, BindProxySpec, Mode, ServerTls};
 use crate::identity::Identity;
 use crate::reconcile::dereference::References;

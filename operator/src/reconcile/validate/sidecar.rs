@@ -79,6 +79,9 @@ pub(super) fn check(spec: &BindProxySpec) -> Result<(), Refusal> {
 }
 
 fn fields_of_pod(pod: &Pod) -> Vec<String> {
-    let others = serde_json::json!(Pod { resources: None, ..pod.clone() });
-    others.as_object().into_iter().flat_map(|fields| fields.keys()).map(|name| format!("pod.{name}")).collect()
+    // All but the first apply only to the operator's member.
+    const ALLOWED: [&str; 6] = ["resources", "labels", "annotations", "nodeSelector", "tolerations", "dnsConfig"];
+    let all = serde_json::json!(pod);
+    let names = all.as_object().into_iter().flat_map(|fields| fields.keys());
+    names.filter(|name| !ALLOWED.contains(&name.as_str())).map(|name| format!("pod.{name}")).collect()
 }

@@ -42,6 +42,10 @@ fn without_sidecars_the_member_decides_unless_it_cannot_run() {
     };
     check("starting", &with(just_created, 0), "Ready=False/DirectoryNotReached");
     check("untrusted", &with(untrusted, 0), "Ready=False/DirectoryNotReached");
+    let no_route = |pod: &mut PodObservation| {
+        edit_answer(pod, |answer| answer.upstreams = vec![down("dc1", UpstreamReason::DNSFailed, "no such host")]);
+    };
+    check("no route", &with(no_route, 0), "Ready=True/Ready");
     let broken = |pod: &mut PodObservation| exited(pod, 1, "no");
     check("broken", &with(broken, 0), "Ready=True/Ready");
     let previous = with(broken, 0).status();

@@ -53,7 +53,7 @@ fn an_old_password_causes_one_failure_in_five_recreate_starts() {
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "needs our own cluster: make e2e-full")]
 fn a_member_that_cannot_run_is_named_and_the_application_works() {
     with_namespace("sidecars-no-member", |namespace| {
-        namespace.quota("count/statefulsets.apps", 0);
+        namespace.quota("pods", 1);
         let mut wiki = Wiki::new(namespace, Setup::Inject);
         start(&mut wiki);
         assert_eq!(log_in(&wiki.urls(), "alice", PASSWORD), ["200"]);
@@ -62,7 +62,10 @@ fn a_member_that_cannot_run_is_named_and_the_application_works() {
         let message = proxies.reason("LockoutSafe", "False", "MemberMissing").message;
         assert!(message.contains("ResourceQuota"), "{message}");
         wiki.shell("kubectl bindproxy explain alice");
-        namespace.quota("count/statefulsets.apps", 1);
+        wiki.shell("kubectl rollout restart deployment/wiki");
+        wiki.wait_for_rollout();
+        assert!(!namespace.kubectl(&["get", "statefulset/wiki-member"]).done, "it would take the application's place");
+        namespace.quota("pods", 3);
         proxies.condition("LockoutSafe", "True");
     });
 }

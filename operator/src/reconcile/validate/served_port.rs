@@ -1,0 +1,40 @@
+//! Keeps the default listener from replacing one that has clients.
+
+use k8s_openapi::api::core::v1::Service;
+
+use crate::crd::{BindProxySpec, Mode};
+use crate::reconcile::outcome::{Refusal, RefusalReason};
+
+/// A BindProxy that is created between the upgrades of the CRD and of the operator stores no listener, but serves port
+/// 389. No rule of the CRD sees that.
+pub fn closes_cleartext_port(spec: &BindProxySpec, service: Option<&Service>) -> Option<Refusal> {
+    let mut ports = service?.spec.as_ref()?.ports.iter().flatten();
+    (spec.mode == Mode::StatefulSet && spec.listeners.is_none() && ports.any(|port| port.port == 389)).then(|| {
+        Refusal {
+            reason: RefusalReason::InvalidSpec,
+            message: "spec.listeners is required, because the default would close port 389: to keep it, add \
+                  `listeners: [{name: ldap, port: 389, tls: Disabled}]`; to serve only LDAPS, add \
+                  `listeners: [{name: ldaps, port: 636, tls: LDAPS}]`"
+                .to_owned(),
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn only_the_default_listener_must_not_replace_port_389() {
+        let is_refused = |listeners: Value, port: i32| {
+            let spec = serde_json::from_value(json!({"upstreams": [], "listeners": listeners})).unwrap();
+            let service = serde_json::from_value(json!({"spec": {"ports": [{"port": port}]}})).unwrap();
+            closes_cleartext_port(&spec, Some(&service)).is_some()
+        };
+        assert!(is_refused(Value::Null, 389));
+        assert!(!is_refused(Value::Null, 636));
+        assert!(!is_refused(json!([{"name": "ldaps", "port": 636, "tls": "LDAPS"}]), 389));
+    }
+}
