@@ -113,7 +113,7 @@ async fn the_directory_alone_locks_alice_after_three_logins_of_her_phone() {
 
     let mut told = Vec::new();
     for (password, times) in [("spring", 1), ("winter", 3), ("spring", 1)] {
-        log_in(address, password, times, &mut told, false).await.unwrap();
+        log_in(address, None, password, times, &mut told, false).await.unwrap();
     }
     let told = String::from_utf8(told).unwrap();
     let answers: Vec<_> =
@@ -126,6 +126,6 @@ async fn the_directory_alone_locks_alice_after_three_logins_of_her_phone() {
 
 #[tokio::test]
 async fn a_login_at_a_server_without_a_port_says_what_is_expected() {
-    let error = log_in("corp", "spring", 1, &mut Vec::new(), false).await.unwrap_err();
+    let error = log_in("corp", None, "spring", 1, &mut Vec::new(), false).await.unwrap_err();
     assert_eq!(error.to_string(), "no answer from \"corp\", which must be the HOST:PORT of an LDAP server");
 }

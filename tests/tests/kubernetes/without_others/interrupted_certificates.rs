@@ -51,6 +51,8 @@ fn killing_the_operator_between_any_two_steps_ends_in_a_working_state() {
             assert_eq!(site.state().serving, next);
             namespace.must(&["delete", "--cascade=foreground", "bindproxy/corp"]);
             namespace.must(&["delete", "configmap/corp-server-ca"]);
+            // The next policy would keep the garbage collector from finishing.
+            namespace.must(&["wait", "--for=delete", "statefulset/corp", "--timeout=2m"]);
         }
     });
 }

@@ -74,7 +74,7 @@ impl Desk {
     pub(super) fn compare(&self, part: &str) {
         let block = format!("\n{}", self.page.take("console", part));
         for step in block.split("\n$ ").skip(1) {
-            let (command, shown) = step.split_once('\n').expect("a command and its output");
+            let (command, shown) = step.split_once('\n').unwrap_or((step, ""));
             let printed = self.shell(command);
             assert!(page::matches(shown, &printed), "{command}\nthe page shows:\n{shown}\nit printed:\n{printed}");
         }
