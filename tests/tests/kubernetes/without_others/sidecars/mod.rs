@@ -147,7 +147,8 @@ fn guess(wiki: &Wiki<'_>) {
 fn expect_closed_api(wiki: &Wiki<'_>) {
     let curl =
         "curl --silent --noproxy '*' --output /dev/null --write-out '%{http_code} ' http://127.0.0.1:9390/api/v1";
-    let script = format!("{curl}/locked; {curl}/flush --json '{{\"all\": true}}'; env | grep -c TOKEN; true");
+    let script =
+        format!("{curl}/locked; {curl}/flush --json '{{\"all\": true}}'; echo ${{BINDPROXY_LOOPBACK_TOKEN-unset}}");
     let mut container = crate::sidecar::restricted(&script);
     container["name"] = "application".into();
     container["securityContext"]["runAsUser"] = 65_532.into();
@@ -157,7 +158,7 @@ fn expect_closed_api(wiki: &Wiki<'_>) {
     let log = wiki.namespace.until("the answers", PATIENCE, || {
         Some(wiki.namespace.kubectl(&["logs", &pod, "-c", "application"]).output).filter(|log| log.ends_with('\n'))
     });
-    assert_eq!(log, "401 401 0\n");
+    assert_eq!(log, "401 401 unset\n");
 }
 
 fn ask_as_the_help_desk(wiki: &Wiki<'_>) {
