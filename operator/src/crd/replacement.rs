@@ -30,6 +30,8 @@ pub fn replacement_mark(path: &str) -> Option<&'static str> {
         Some("Replaces the pods.")
     } else if IN_MEMORY_LIMIT.contains(&path) {
         Some("Replaces the pods if their default memory limit changes.")
+    } else if path == "spec.serverTLS.dnsNames" {
+        Some("Replaces the pods in the last step of the rotation.")
     } else if path == "spec.serverTLS.certManager" {
         Some("Replaces the pods when it is added or removed.")
     } else {

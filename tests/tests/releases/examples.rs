@@ -6,7 +6,7 @@ use std::process::Command;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::{process, proxy, releases};
 
-use crate::bind_proxies::{self, Admission, current_crd, validated};
+use crate::bind_proxies::{self, Admission, current_crd, released_crd, validated};
 use crate::files::{check, documents, furnish, write};
 use crate::schema::entries;
 
@@ -60,9 +60,17 @@ fn write_members(cluster: &Path) {
 fn bind_proxies_are_accepted() {
     let admission = Admission::of(&current_crd());
     for release in releases::all() {
-        for (path, object) in bind_proxies::of_release(release) {
+        let released = Admission::of(&released_crd(release));
+        for (path, mut object) in bind_proxies::of_release(release) {
             let name = format!("{path} of {release}");
-            validated(&name, &admission.store(&object).unwrap_or_else(|why| panic!("{name}: {why}")));
+            let accepted = |object| admission.store(object).unwrap_or_else(|why| panic!("{name}: {why}"));
+            let stored = released.store(&object).unwrap();
+            assert_eq!(accepted(&stored)["spec"]["listeners"], stored["spec"]["listeners"], "{name}");
+            // The changelog's upgrade step, which the message must name: state that a listener accepts cleartext.
+            if admission.store(&object).is_err_and(|why| why.contains("passwords in cleartext")) {
+                object["spec"]["listeners"] = stored["spec"]["listeners"].clone();
+            }
+            validated(&name, &accepted(&object));
         }
     }
 }

@@ -17,7 +17,28 @@ const IN_THE_CONFIGURATION: &[&str] = &[r#".audit.output.syslog.tls.mode: defaul
 
 /// A rule belongs here only if it holds for every BindProxy that a release without it accepted. So does a
 /// changed default, because the API server has stored the earlier one in those objects.
-const IN_THE_CRD: &[&str] = &[r#".spec.audit.output.syslog.tls.mode: default "Disabled" is now "TLS""#];
+const IN_THE_CRD: &[&str] = &[
+    r#".spec.audit.output.syslog.tls.mode: default "Disabled" is now "TLS""#,
+    ".spec: new rule self.mode == 'Sidecar' || !has(self.listeners) || self.listeners.all(l, has(l.relay) || has(l.tls))",
+    ".spec: new rule self.mode == 'Sidecar' || !has(self.listeners) || self.listeners.all(l, has(l.relay) || !has(l.tls) || l.tls != 'StartTLS' || has(l.requireTLS))",
+    ".spec: new rule self.mode == 'Sidecar' || has(self.listeners) || !has(oldSelf.listeners) || oldSelf.listeners.all(l, l.name == 'ldaps' && l.port == 636 && has(l.tls) && l.tls == 'LDAPS')",
+    ".spec: new rule has(self.serverTLS) || !has(oldSelf.serverTLS) || !(has(oldSelf.serverTLS.secretRef) || has(oldSelf.serverTLS.certManager)) || self.mode == 'Sidecar' || (has(self.listeners) && self.listeners.all(l, !has(l.tls) || l.tls == 'Disabled'))",
+    ".spec: new rule self.mode != 'Sidecar' || !has(self.listeners) || self.listeners.all(l, !has(l.tls) || l.tls == 'Disabled') || (has(self.serverTLS) && (has(self.serverTLS.secretRef) || has(self.serverTLS.certManager)))",
+    ".spec: new rule has(self.listeners) ? self.listeners.all(l, !((l.port == 389 ? 3389 : l.port == 636 ? 3636 : l.port < 1024 ? l.port + 10000 : l.port) in [9390, self.statusPage.enabled ? 8443 : 9390, self.cluster.port])) : self.cluster.port != (self.mode == 'Sidecar' ? 3389 : 3636)",
+    ".spec: new rule !self.statusPage.enabled || !has(self.listeners) || self.listeners.all(l, l.name != 'status')",
+    ".spec: new rule self.upstreams.size() > 0 || (has(self.listeners) && self.listeners.all(l, has(l.relay)))",
+    ".spec: new rule !has(self.listeners) || self.listeners.all(l, !has(l.relay) || self.relays.exists(r, r.name == l.relay))",
+    ".spec: new rule !has(self.applications) || self.applications.all(a, a.listeners.all(n, has(self.listeners) ? self.listeners.exists(l, l.name == n) : n == (self.mode == 'Sidecar' ? 'ldap' : 'ldaps')))",
+    ".spec: new rule !has(self.applications) || !has(self.listeners) || self.listeners.all(l, !has(l.relay) || self.applications.all(a, !(l.name in a.listeners)))",
+    r#".spec.listeners: default [{"name":"ldap","port":389,"proxyProtocol":{"mode":"Disabled"},"requireTLS":false,"tls":"Disabled"}] is now null"#,
+    ".spec.listeners[]: new rule !has(self.requireTLS) || !self.requireTLS || (has(self.tls) && self.tls in ['StartTLS', 'LDAPS'])",
+    ".spec.listeners[]: new rule !has(self.relay) || !has(self.tls) || !(self.tls in ['StartTLS', 'LDAPS'])",
+    ".spec.listeners[]: new rule has(self.relay) || !has(self.tls) || self.tls != 'TLS'",
+    ".spec.listeners[].requireTLS: default false is now null",
+    r#".spec.listeners[].tls: default "Disabled" is now null"#,
+    ".spec.serverTLS: new rule !has(self.secretRef) || !has(self.certManager)",
+    ".spec.serverTLS: new rule !has(self.dnsNames) || !(has(self.secretRef) || has(self.certManager))",
+];
 
 const IN_THE_OPERATORS_VALUES: &[&str] = &[];
 
