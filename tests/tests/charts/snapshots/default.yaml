@@ -89,6 +89,10 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [list]
+  # The member of a cluster of sidecars starts only if it leaves the application enough of its quota.
+  - apiGroups: [""]
+    resources: [resourcequotas]
+    verbs: [list]
   # For spec.monitoring (rbac.monitoring).
   - apiGroups: [monitoring.coreos.com]
     resources: [podmonitors, servicemonitors, prometheusrules]

@@ -69,6 +69,10 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [list]
+  # The member of a cluster of sidecars starts only if it leaves the application enough of its quota.
+  - apiGroups: [""]
+    resources: [resourcequotas]
+    verbs: [list]
 ---
 # Source: bindproxy-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -123,6 +127,10 @@ rules:
   # Only events say why a pod is refused, or its volume cannot be mounted. The conditions quote them.
   - apiGroups: [""]
     resources: [events]
+    verbs: [list]
+  # The member of a cluster of sidecars starts only if it leaves the application enough of its quota.
+  - apiGroups: [""]
+    resources: [resourcequotas]
     verbs: [list]
 ---
 # Source: bindproxy-operator/templates/rbac.yaml
