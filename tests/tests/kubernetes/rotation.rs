@@ -85,7 +85,8 @@ fn the_client_certificate_for_a_directory_is_rotated_without_a_restart() {
                  upstreamPolicy: {{healthCheck: {{intervalSeconds: 1, failureThreshold: 1, successThreshold: 1}}}}"
             ),
         );
-        proxies.ready();
+        proxies.reason("Progressing", "False", "Complete");
+        proxies.reason("Ready", "False", "DirectoryNotReached");
         proxies.condition("UpstreamsHealthy", "False");
         for pod in proxies.addresses() {
             let refused = login(pod, &user, "right");
@@ -100,7 +101,7 @@ fn the_client_certificate_for_a_directory_is_rotated_without_a_restart() {
             proxies.addresses().into_iter().all(|pod| login(pod, &user, "right") == Outcome::Code(0)).then_some(())
         });
         figures::record_seconds("rotation: certificate at a directory, until every pod is let in", watch.elapsed());
-        proxies.condition("UpstreamsHealthy", "True");
+        proxies.ready().condition("UpstreamsHealthy", "True");
         // From one good one to another: nobody notices.
         let storm = Clients::at(proxies.addresses(), &user, "right").count(2).connecting_anew().start();
         storm.until(4);
