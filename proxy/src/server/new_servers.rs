@@ -23,7 +23,7 @@ use crate::upstream::connection::connect::Dialer;
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::discover::lookup;
 use crate::upstream::health::view::{ReaderView, View};
-use crate::upstream::reader::{Reader, ServerChange, Trial};
+use crate::upstream::reader::{Reader, ServerChange, ServerSet, Trial};
 use crate::upstream::server::Target;
 use crate::upstream::server::suffixes::different_directories;
 use crate::upstream::targets::Targets;
@@ -50,12 +50,15 @@ pub(super) type Answer = Result<(), String>;
 
 /// Returns as soon as one server has passed a health check.
 pub(super) async fn ask(loaded: &Loaded, present: &Targets, trial: &Trial, shared: &Shared) -> Answer {
+    // A change that keeps the servers is not the reason why one that DNS has dropped gets no more clients.
+    let has_same_servers = ServerSet::of(&loaded.config.upstreams) == present.server_set();
+    let replaced = present.with_unlisted().filter(|it| !has_same_servers || it.state.is_listed());
     let question = Question {
         loaded,
         present,
         trial,
         // A server that has never authenticated a user may itself be the mistake that this change corrects.
-        working: present.with_unlisted().filter(|it| it.state.probation.has_authenticated()).collect(),
+        working: replaced.filter(|it| it.state.probation.has_authenticated()).collect(),
         asked: Mutex::default(),
         dialer: Dialer::new(shared.clock),
         metrics: Metrics::new(&[], &[]),

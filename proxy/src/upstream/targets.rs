@@ -11,7 +11,7 @@ use bindproxy_core::time::ProcessTick;
 use super::discover::endpoints::{Endpoints, TargetError};
 use super::health::address::Observation;
 use super::health::advice::{Advice, Situation};
-use super::reader::Reader;
+use super::reader::{Reader, ServerSet};
 use super::select;
 use super::select::affinity::NameHash;
 use super::server::addresses::Address;
@@ -151,6 +151,10 @@ impl Targets {
 
     pub fn upstreams(&self) -> &[Arc<Endpoints>] {
         &self.upstreams
+    }
+
+    pub fn server_set(&self) -> ServerSet {
+        ServerSet::of(self.upstreams.iter().map(|upstream| &upstream.configured))
     }
 
     /// Returns the servers that speak for their upstreams, see [`Endpoints::representatives`].
@@ -406,7 +410,11 @@ impl Targets {
         }
         let last_heard = address.last_heard();
         // New clients now go to a server that lacks entries, which it may only hide.
-        let is_given_up = address.health().is_long_silent(last_heard, now) && self.complete_addresses(now).is_empty();
+        let is_lost = {
+            let health = address.health();
+            health.is_long_silent(last_heard, now) || health.has_lost_database(now)
+        };
+        let is_given_up = is_lost && self.complete_addresses(now).is_empty();
         let is_another_healthy = self.has_serving_server()
             || (is_given_up
                 && self.iter().any(|it| it.state.lacks_entries(now) && it.state.addresses.has_working_one()));

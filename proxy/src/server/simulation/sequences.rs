@@ -23,6 +23,8 @@ const RARE_SEEDS: [u64; 7] = [
     20_270_104_108_236,
     20_270_104_111_042,
 ];
+/// The same, with unlike servers and clients.
+const RARE_VARIED_SEEDS: [u64; 4] = [20_270_105_010_166, 20_270_105_010_473, 20_270_105_010_935, 20_270_105_014_584];
 /// Long enough for every guarantee except the five-minute limit to apply.
 const SETTLING_SECONDS: u64 = 40;
 const THREADS: usize = 2;
@@ -216,6 +218,6 @@ mod slow {
     #[test]
     #[ignore = "make test-slow"]
     fn guarantees_hold_for_the_other_fixed_seeds() {
-        play_seeds((QUICK_SEEDS..30).chain(RARE_SEEDS));
+        play_seeds((QUICK_SEEDS..30).chain(RARE_SEEDS).chain(RARE_VARIED_SEEDS));
     }
 }

@@ -256,6 +256,11 @@ impl AddressHealth {
             && now.since(self.last_successful_search) >= MAX_SERVER_PAUSE
     }
 
+    /// Returns true if it answers for its rootDSE but not for its base entry, even if it also lacks entries.
+    pub fn reads_time_out(&self) -> bool {
+        matches!(self.read_fault.or(self.sickness_by_checks()), Some(Sickness::BaseUnanswered(_)))
+    }
+
     /// Returns true if a client's request has failed since the server last worked.
     pub fn has_failed_search(&self) -> bool {
         self.last_failed_search.is_some_and(|at| at > self.last_worked.max(self.last_successful_search))

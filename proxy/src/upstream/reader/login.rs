@@ -115,9 +115,11 @@ impl Reader {
         }
         let hides_missing = self.kind_of_any_server().is_some_and(Kind::hides_missing_accounts);
         let logged_in = self.log_in(connection, self.deadline(limit)).await;
-        if connection.address.lacks_entries() {
+        let has_missed_lease = matches!(logged_in, Err(ReadError::Busy));
+        // Only this login can show that a server which hides its entries has lost them, or has them again.
+        if (has_missed_lease || connection.address.lacks_entries()) && !connection.address.health().reads_time_out() {
             let lease = &login.leases[self.group_of(&connection.target.name) as usize];
-            lease.note_check(matches!(logged_in, Err(ReadError::Busy)), login.clock.now());
+            lease.note_check(has_missed_lease, login.clock.now());
         }
         match logged_in {
             Ok(()) => CheckLogin::Accepted,
@@ -169,7 +171,7 @@ impl Reader {
         }
         let (lease, report) = self.acquire_lease(login, &server, group, deadline).await?.unzip();
         let sent_at = login.clock.now();
-        if connection.address.is_stalled() && login.leases[group as usize].is_reserved_for_check(sent_at) {
+        if login.leases[group as usize].is_reserved_for_check(sent_at) && connection.address.health().reads_time_out() {
             return Err(ReadError::Busy);
         }
         self.send_login(connection, login, group, report.flatten(), deadline).await?;
