@@ -23,7 +23,7 @@ use crate::upstream::connection::connect::Dialer;
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::discover::lookup;
 use crate::upstream::health::view::{ReaderView, View};
-use crate::upstream::reader::{Reader, ServerChange, ServerSet, Trial};
+use crate::upstream::reader::{Reader, ServerChange, Trial};
 use crate::upstream::server::Target;
 use crate::upstream::server::suffixes::different_directories;
 use crate::upstream::targets::Targets;
@@ -43,16 +43,21 @@ impl Servers {
     pub(super) fn of(loaded: &Loaded) -> Self {
         Self { upstreams: loaded.config.upstreams.clone(), tls_hash: loaded.material.upstream_tls_hash }
     }
+
+    fn without_names(mut self) -> Self {
+        self.upstreams.iter_mut().for_each(|upstream| upstream.name.clear());
+        self
+    }
 }
 
 /// The error has the servers' faults. It quotes no directory, because `/configz` needs no token.
 pub(super) type Answer = Result<(), String>;
 
 /// Returns as soon as one server has passed a health check.
-pub(super) async fn ask(loaded: &Loaded, present: &Targets, trial: &Trial, shared: &Shared) -> Answer {
-    // A change that keeps the servers is not the reason why one that DNS has dropped gets no more clients.
-    let has_same_servers = ServerSet::of(&loaded.config.upstreams) == present.server_set();
-    let replaced = present.with_unlisted().filter(|it| !has_same_servers || it.state.is_listed());
+pub(super) async fn ask(loaded: &Loaded, active: Servers, present: &Targets, trial: &Trial, shared: &Shared) -> Answer {
+    // A new name replaces no server, so there is nothing to compare. The hostnames must still resolve.
+    let replaces_servers = Servers::of(loaded).without_names() != active.without_names();
+    let replaced = present.with_unlisted().filter(|_| replaces_servers);
     let question = Question {
         loaded,
         present,

@@ -16,20 +16,11 @@ use super::targets::Targets;
 /// servers that are really gone.
 pub async fn hand_over(previous: &Targets, next: &Targets, dialer: &Dialer) -> Vec<Arc<Target>> {
     let mut gone: Vec<_> = previous.with_unlisted().filter(|old| next.has_removed(old)).cloned().collect();
-    // A server that an earlier reload has removed may return while it still has clients.
-    let mut orphans = dialer.routes.open();
-    orphans.retain(|route| !matches!(route.standing(), Standing::Current | Standing::Unlisted { .. }));
-    orphans.retain(|route| previous.has_removed(&route.target));
-    if gone.is_empty() && orphans.is_empty() {
+    adopt_returned(previous, next, dialer).await;
+    if gone.is_empty() {
         return gone;
     }
-    let added: Vec<_> = next.with_unlisted().filter(|new| previous.has_removed(new)).collect();
-    let limit = next.policy.connect_timeout_seconds.duration();
-    // The health check reports a name that does not resolve.
-    join_all(added.iter().map(|new| dialer.addresses(new, limit))).await;
-    for route in orphans {
-        _ = added.iter().any(|new| new.adopt(&route.target, &route.address));
-    }
+    let added = resolve_added(previous, next, dialer).await;
     gone.retain(|old| {
         let addresses = old.state.addresses.all();
         let heirs: Vec<_> =
@@ -42,4 +33,26 @@ pub async fn hand_over(previous: &Targets, next: &Targets, dialer: &Dialer) -> V
         heir.is_none()
     });
     gone
+}
+
+/// A server that a reload or DNS has removed may return while it still has clients.
+pub async fn adopt_returned(previous: &Targets, next: &Targets, dialer: &Dialer) {
+    let mut orphans = dialer.routes.open();
+    orphans.retain(|route| !matches!(route.standing(), Standing::Current | Standing::Unlisted { .. }));
+    orphans.retain(|route| previous.has_removed(&route.target));
+    if orphans.is_empty() {
+        return;
+    }
+    let added = resolve_added(previous, next, dialer).await;
+    for route in orphans {
+        _ = added.iter().any(|new| new.adopt(&route.target, &route.address));
+    }
+}
+
+async fn resolve_added<'a>(previous: &Targets, next: &'a Targets, dialer: &Dialer) -> Vec<&'a Arc<Target>> {
+    let added: Vec<_> = next.with_unlisted().filter(|new| previous.has_removed(new)).collect();
+    let limit = next.policy.connect_timeout_seconds.duration();
+    // The health check reports a name that does not resolve.
+    join_all(added.iter().map(|new| dialer.addresses(new, limit))).await;
+    added
 }

@@ -11,7 +11,7 @@ use bindproxy_core::time::ProcessTick;
 use super::discover::endpoints::{Endpoints, TargetError};
 use super::health::address::Observation;
 use super::health::advice::{Advice, Situation};
-use super::reader::{Reader, ServerSet};
+use super::reader::Reader;
 use super::select;
 use super::select::affinity::NameHash;
 use super::server::addresses::Address;
@@ -151,10 +151,6 @@ impl Targets {
 
     pub fn upstreams(&self) -> &[Arc<Endpoints>] {
         &self.upstreams
-    }
-
-    pub fn server_set(&self) -> ServerSet {
-        ServerSet::of(self.upstreams.iter().map(|upstream| &upstream.configured))
     }
 
     /// Returns the servers that speak for their upstreams, see [`Endpoints::representatives`].

@@ -67,6 +67,7 @@ impl Reloader {
         let _permit = self.change_lock.acquire().await;
         let present = self.settings.load_full();
         if let Some(targets) = change.applied_to(&present.targets) {
+            succession::adopt_returned(&present.targets, &targets, &self.shared.dialer).await;
             if let Some(reader) = &targets.reader {
                 reader.follow_servers(targets.with_unlisted(), targets.preferred());
             }

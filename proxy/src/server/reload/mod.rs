@@ -259,8 +259,9 @@ impl Reloader {
                 Err(not_asked) => not_asked,
             };
             let present = self.settings.load().targets.clone();
+            let active = Servers::of(&self.active.lock().loaded);
             tokio::select! {
-                answer = new_servers::ask(&candidate, &present, &self.trial, &self.shared) => {
+                answer = new_servers::ask(&candidate, active, &present, &self.trial, &self.shared) => {
                     attempt.answers.push((Servers::of(&candidate), answer));
                 }
                 () = self.until_files_change() => {}

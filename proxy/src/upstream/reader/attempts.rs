@@ -95,6 +95,9 @@ pub(super) struct Attempts {
     not_behind: HashSet<String>,
     /// Set if the servers have changed since another member may have tried this password.
     moved_to: Option<ServerSet>,
+    /// The addresses that rejected this password before the servers were replaced. Adding one again is no reason to ask
+    /// it while the new servers reject the password too.
+    rejected_before_move: HashMap<String, Refusal>,
     /// Set if a reload has changed the servers while the old ones accepted this password.
     new_servers: Option<ServerSet>,
 }
@@ -102,6 +105,16 @@ pub(super) struct Attempts {
 impl Attempts {
     pub(super) fn new(moved_to: Option<ServerSet>) -> Self {
         Self { moved_to, ..Self::default() }
+    }
+
+    /// Remembers the rejections of the same password at the `replaced` servers.
+    pub(super) fn follow_move(&mut self, replaced: &Self, places: &HashSet<String>) {
+        let recent = replaced.last.iter().filter_map(|(server, (answer, _))| match answer {
+            Answer::MayHaveCounted(refusal, _) => Some((address_of(server).to_owned(), *refusal)),
+            Answer::Accepted | Answer::Uncounted(_) | Answer::Ended(_) => None,
+        });
+        let all = recent.chain(replaced.rejected_before_move.clone());
+        self.rejected_before_move = all.filter(|(address, _)| !places.contains(address)).take(MAX_ADDRESSES).collect();
     }
 
     pub(super) fn note_new_servers(&mut self, servers: ServerSet) {
@@ -185,6 +198,12 @@ impl Attempts {
         let of_group = self.last.values().find_map(|(answer, _)| answer.counted_in(group));
         if let Some(refusal) = of_group.or_else(|| self.rejection_by(server).map(|rejection| rejection.refusal)) {
             return LoginPermission::Refused(refusal);
+        }
+        if let Some(refusal) = self.rejected_before_move.get(address_of(server))
+            && !self.is_known_good
+            && self.is_rejected()
+        {
+            return LoginPermission::Refused(*refusal);
         }
         let is_recent = |at| now.since(at) < LEASE_BYPASS_WINDOW;
         match self.last.get(server) {

@@ -49,7 +49,7 @@ use self::login::ReaderAccount;
 pub use self::refusal::{is_about_account, obstacle_in};
 pub use self::search_limit::SearchLimit;
 pub use self::server_change::{ServerChange, Trial};
-pub use self::server_set::ServerSet;
+use self::server_set::ServerSet;
 use self::surveys::Survey;
 use self::to_recheck::{AccountsToRecheck, Finding};
 use super::connection::UpstreamConnection;

@@ -53,6 +53,9 @@ impl<'a> ServerChange<'a> {
             }
         }
         let login = kept.cloned().or_else(|| self.new_account(is_move_open.then_some(self.servers)));
+        if let (None, Some(replaced), Some(new)) = (kept, self.active_account(), &login) {
+            new.attempts.lock().follow_move(&replaced.attempts.lock(), &self.places);
+        }
         let reader = Reader::with_login(self.loaded, metrics, login, self.previous)?;
         Some(Arc::new(Reader { is_move_open: is_move_open.into(), ..reader }))
     }

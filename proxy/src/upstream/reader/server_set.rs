@@ -6,7 +6,7 @@ use crate::config::Upstream;
 
 /// A hash of the servers' locations. Their names, order, weights, and TLS settings do not matter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ServerSet(pub(super) [u8; 32]);
+pub(super) struct ServerSet(pub(super) [u8; 32]);
 
 impl ServerSet {
     /// Identifies the attempt of a trial, whose failure at a server that was still empty must not outlast it.
@@ -14,8 +14,8 @@ impl ServerSet {
         Self(blake3::hash(&self.0).into())
     }
 
-    pub fn of<'a>(upstreams: impl IntoIterator<Item = &'a Upstream>) -> Self {
-        let locations: BTreeSet<String> = upstreams.into_iter().map(location).collect();
+    pub(super) fn of(upstreams: &[Upstream]) -> Self {
+        let locations: BTreeSet<String> = upstreams.iter().map(location).collect();
         Self(blake3::hash(String::from_iter(locations).as_bytes()).into())
     }
 }
