@@ -117,7 +117,9 @@ groups:
     expr: |-
       max by (namespace, bindproxy, pod) (bindproxy_upstream_up{$selector}) == 0
       unless on (namespace, bindproxy) max by (namespace, bindproxy) (bindproxy_upstream_up{$selector}) == 0
-      unless on (namespace, pod) label_replace(bindproxy_upstream_up{$selector}, "pod", "$1-member-0", "bindproxy", "(.+)")
+      unless on (namespace, bindproxy, pod) label_replace(
+        group by (namespace, bindproxy) (bindproxy_upstream_up{$selector}), "pod", "$1-member-0", "bindproxy", "(.+)"
+      )
     for: 5m
     labels:
       severity: critical

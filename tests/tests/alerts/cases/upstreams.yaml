@@ -42,6 +42,14 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, upstream: dc1}
 
+- name: the member of a cluster of sidecars has no route to the directory
+  interval: 1m
+  input_series:
+  - {series: 'bindproxy_upstream_up{namespace="mail",bindproxy="wiki",pod="wiki-5f7cd",upstream="dc1"}', values: '1+0x30'}
+  - {series: 'bindproxy_upstream_up{namespace="mail",bindproxy="wiki",pod="wiki-member-0",upstream="dc1"}', values: '0+0x30'}
+  alert_rule_test:
+  - {alertname: BindProxyPodWithoutUpstream, eval_time: 20m, exp_alerts: []}
+
 - name: a directory is restarted, under a load whose logins fail over until that is seen; then a pod is replaced
   interval: 1m
   input_series:
