@@ -47,7 +47,7 @@ impl Exported {
     /// there. Only the end of an upstream's certificate takes a handshake.
     fn by_the_proxy() -> Self {
         let nobody = Configuration::default().upstream("dc1", &Endpoint::tcp(ports::free_address()), "");
-        let secured = nobody.start();
+        let secured = nobody.clone().answering_when_down().start();
         let proxy = nobody.upstream("dc2", &secured.ldaps(), "").start();
         Self::of_text(&wait::until("the first health check", wait::PATIENCE, || {
             let (status, text) = proxy.get("/metrics").expect("the admin port answers");
