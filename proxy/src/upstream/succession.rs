@@ -9,18 +9,19 @@ use futures_util::future::join_all;
 
 use super::connection::connect::Dialer;
 use super::server::Target;
-use super::server::route::Standing;
+use super::server::route::{Route, Standing};
 use super::targets::Targets;
 
 /// Passes what is known about the `previous` servers on to the new ones of `next` at the same addresses. Returns the
 /// servers that are really gone.
 pub async fn hand_over(previous: &Targets, next: &Targets, dialer: &Dialer) -> Vec<Arc<Target>> {
     let mut gone: Vec<_> = previous.with_unlisted().filter(|old| next.has_removed(old)).cloned().collect();
-    adopt_returned(previous, next, dialer).await;
-    if gone.is_empty() {
+    let orphans = orphans(previous, dialer);
+    if gone.is_empty() && orphans.is_empty() {
         return gone;
     }
     let added = resolve_added(previous, next, dialer).await;
+    adopt(&orphans, &added);
     gone.retain(|old| {
         let addresses = old.state.addresses.all();
         let heirs: Vec<_> =
@@ -37,13 +38,21 @@ pub async fn hand_over(previous: &Targets, next: &Targets, dialer: &Dialer) -> V
 
 /// A server that a reload or DNS has removed may return while it still has clients.
 pub async fn adopt_returned(previous: &Targets, next: &Targets, dialer: &Dialer) {
+    let orphans = orphans(previous, dialer);
+    if !orphans.is_empty() {
+        adopt(&orphans, &resolve_added(previous, next, dialer).await);
+    }
+}
+
+/// Returns the routes to removed servers that still have clients.
+fn orphans(previous: &Targets, dialer: &Dialer) -> Vec<Arc<Route>> {
     let mut orphans = dialer.routes.open();
     orphans.retain(|route| !matches!(route.standing(), Standing::Current | Standing::Unlisted { .. }));
     orphans.retain(|route| previous.has_removed(&route.target));
-    if orphans.is_empty() {
-        return;
-    }
-    let added = resolve_added(previous, next, dialer).await;
+    orphans
+}
+
+fn adopt(orphans: &[Arc<Route>], added: &[&Arc<Target>]) {
     for route in orphans {
         _ = added.iter().any(|new| new.adopt(&route.target, &route.address));
     }

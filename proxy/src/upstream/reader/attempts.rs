@@ -73,10 +73,10 @@ pub(super) struct Attempts {
     last: HashMap<Arc<str>, (Answer, ProcessTick)>,
     /// The configured location of each server that has rejected the password. Unlike the name, it survives a reload.
     locations: HashMap<Arc<str>, String>,
-    /// When a login last waited too long for the lease, or would have.
-    slow_lease_at: Option<ProcessTick>,
-    /// When the logins that went without the lease would have ended, had they been sent one at a time.
-    simulated_queue_end: ProcessTick,
+    /// For each group, when a login last waited too long for its lease, or would have.
+    slow_lease_at: [Option<ProcessTick>; 2],
+    /// For each group, when the logins that went without the lease would have ended, had they been sent one at a time.
+    simulated_queue_end: [ProcessTick; 2],
     /// The fastest login at each server. With any other, one pause of a server would make a short queue look long.
     fastest_logins: HashMap<Arc<str>, Duration>,
     /// True once any server has accepted it.
@@ -206,10 +206,9 @@ impl Attempts {
             return LoginPermission::Refused(*refusal);
         }
         let is_recent = |at| now.since(at) < LEASE_BYPASS_WINDOW;
+        let is_lease_slow = self.slow_lease_at[group as usize].is_some_and(is_recent);
         match self.last.get(server) {
-            Some(&(Answer::Accepted, at)) if is_recent(at) && self.slow_lease_at.is_some_and(is_recent) => {
-                LoginPermission::WithoutLease
-            }
+            Some(&(Answer::Accepted, at)) if is_recent(at) && is_lease_slow => LoginPermission::WithoutLease,
             Some(&(Answer::Uncounted(refusal), at)) if now.since(at) < UNCOUNTED_RETRY_DELAY => {
                 LoginPermission::Refused(refusal)
             }
@@ -227,28 +226,36 @@ impl Attempts {
         })
     }
 
-    pub(super) fn note_slow_lease(&mut self, now: ProcessTick) {
-        self.slow_lease_at = Some(now);
+    pub(super) fn note_slow_lease(&mut self, group: Group, now: ProcessTick) {
+        self.slow_lease_at[group as usize] = Some(now);
     }
 
     /// Notes a successful login that held the lease, with the number of logins that wait for it. If the last of them is
     /// certain to wait too long, no client has to wait to show it.
-    pub(super) fn note_queue(&mut self, server: &Arc<str>, taken: Duration, waiting: u32, now: ProcessTick) {
+    pub(super) fn note_queue(
+        &mut self,
+        server: &Arc<str>,
+        group: Group,
+        taken: Duration,
+        waiting: u32,
+        now: ProcessTick,
+    ) {
         let fastest = self.fastest_logins.entry(Arc::clone(server)).or_insert(taken);
         *fastest = taken.min(*fastest);
         if fastest.saturating_mul(waiting) >= MAX_LEASE_WAIT {
-            self.note_slow_lease(now);
+            self.note_slow_lease(group, now);
         }
     }
 
     /// Notes a login that went without the lease, and works out how long it would have waited for it. Otherwise the
     /// lease would be required again each second under lasting load, and some client would have to wait to show that it
     /// is still too slow.
-    pub(super) fn note_bypass(&mut self, taken: Duration, now: ProcessTick) {
-        if now.until(self.simulated_queue_end) >= MAX_LEASE_WAIT {
-            return self.note_slow_lease(now);
+    pub(super) fn note_bypass(&mut self, group: Group, taken: Duration, now: ProcessTick) {
+        let end = self.simulated_queue_end[group as usize];
+        if now.until(end) >= MAX_LEASE_WAIT {
+            return self.note_slow_lease(group, now);
         }
-        self.simulated_queue_end = self.simulated_queue_end.max(now).after(taken);
+        self.simulated_queue_end[group as usize] = end.max(now).after(taken);
     }
 
     /// Allows another attempt once the directory has forgotten the failure. That holds only for a password that some
@@ -399,7 +406,7 @@ mod tests {
         let mut attempts = Attempts::default();
         attempts.accepted(&"a".into(), ProcessTick(0));
         assert_eq!(attempts.permission("a", Preferred, ProcessTick(1)), LoginPermission::WithLease);
-        attempts.note_slow_lease(ProcessTick(500));
+        attempts.note_slow_lease(Preferred, ProcessTick(500));
         assert_eq!(
             [999, 1_000].map(|at| attempts.permission("a", Preferred, ProcessTick(at))),
             [LoginPermission::WithoutLease, LoginPermission::WithLease]
@@ -413,12 +420,28 @@ mod tests {
     }
 
     #[test]
+    fn a_slow_lease_of_the_standbys_lets_no_login_at_the_primary_go_without_its_own() {
+        let mut attempts = Attempts::default();
+        attempts.accepted(&"primary".into(), ProcessTick(0));
+        attempts.accepted(&"standby".into(), ProcessTick(0));
+        attempts.note_slow_lease(Others, ProcessTick(0));
+        assert_eq!(attempts.permission("primary", Preferred, ProcessTick(1)), LoginPermission::WithLease);
+        assert_eq!(attempts.permission("standby", Others, ProcessTick(1)), LoginPermission::WithoutLease);
+    }
+
+    #[test]
     fn a_queue_ends_the_need_for_the_lease_only_if_the_fastest_login_could_not_keep_up() {
         let permission = |logins: &[(&str, u64, u32)]| {
             let mut attempts = Attempts::default();
             for &(server, milliseconds, waiting) in logins {
                 attempts.accepted(&server.into(), ProcessTick(0));
-                attempts.note_queue(&server.into(), Duration::from_millis(milliseconds), waiting, ProcessTick(0));
+                attempts.note_queue(
+                    &server.into(),
+                    Preferred,
+                    Duration::from_millis(milliseconds),
+                    waiting,
+                    ProcessTick(0),
+                );
             }
             attempts.permission("far", Preferred, ProcessTick(1))
         };
@@ -432,10 +455,10 @@ mod tests {
     fn the_lease_is_required_again_when_it_can_keep_up_and_not_before() {
         let free_until = |every_ms: usize| {
             let mut attempts = Attempts::default();
-            attempts.note_slow_lease(ProcessTick(0));
+            attempts.note_slow_lease(Preferred, ProcessTick(0));
             (0..10_000).step_by(every_ms).map(ProcessTick).find(|now| {
                 attempts.accepted(&"a".into(), *now);
-                attempts.note_bypass(Duration::from_millis(40), *now);
+                attempts.note_bypass(Preferred, Duration::from_millis(40), *now);
                 attempts.permission("a", Preferred, *now) == LoginPermission::WithLease
             })
         };

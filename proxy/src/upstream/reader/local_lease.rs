@@ -37,6 +37,10 @@ impl LocalLease {
         self.permit.acquire().await.ok()
     }
 
+    pub(super) fn acquire_if_free(&self) -> Option<SemaphorePermit<'_>> {
+        self.permit.try_acquire().ok()
+    }
+
     /// Wakes all waiting logins at once. If each had to get the permit to find out that it no longer needs it, the last
     /// one would wait for a turn of a busy worker for every login before it.
     pub(super) fn announce_success(&self) {

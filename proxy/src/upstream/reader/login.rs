@@ -170,8 +170,11 @@ impl Reader {
             login.attempts.lock().note_flush(age, login.clock.now());
         }
         let (lease, report) = self.acquire_lease(login, &server, group, deadline).await?.unzip();
+        let queue = &login.leases[group as usize];
+        // If the server pauses now, the logins that need the lease again must wait for this one, or both could fail.
+        let _free_lease = lease.is_none().then(|| queue.acquire_if_free());
         let sent_at = login.clock.now();
-        if login.leases[group as usize].is_reserved_for_check(sent_at) && connection.address.health().reads_time_out() {
+        if queue.is_reserved_for_check(sent_at) && connection.address.health().reads_time_out() {
             return Err(ReadError::Busy);
         }
         self.send_login(connection, login, group, report.flatten(), deadline).await?;
@@ -181,11 +184,10 @@ impl Reader {
             connection.address.distance.note_login(taken);
         }
         if lease.is_some() {
-            let queue = &login.leases[group as usize];
-            login.attempts.lock().note_queue(&server, taken, queue.waiting(), now);
+            login.attempts.lock().note_queue(&server, group, taken, queue.waiting(), now);
             queue.announce_success();
         } else {
-            login.attempts.lock().note_bypass(taken, now);
+            login.attempts.lock().note_bypass(group, taken, now);
         }
         Ok(())
     }
@@ -223,7 +225,7 @@ impl Reader {
             () = queue.after_success_when(|| matches!(login.may_bypass_lease(server, group), Ok(true))) => return Ok(None),
             () = tokio::time::sleep(MAX_LEASE_WAIT) => {}
         }
-        login.attempts.lock().note_slow_lease(login.clock.now());
+        login.attempts.lock().note_slow_lease(group, login.clock.now());
         if may_bypass()? { Ok(None) } else { lease.await }
     }
 
