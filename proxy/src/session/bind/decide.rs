@@ -233,7 +233,15 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
     fn report_suspicious_refusal(&mut self) {
         let Some((Answer { refused_at: Some((target, address)), account, .. }, _)) = &self.answer else { return };
         if let Some(failure) = self.provisional.take() {
-            target.state.probation.note_failure(&failure);
+            // Such a server belongs to this directory, and has counted the failure. If each member withdrew it when it
+            // removes the server, an old password would fail again at the members that reload later.
+            let has_counted = failure.shows_entry()
+                && self.exchange.session.worker.with_settings(|settings| {
+                    settings.targets.reader.as_ref().is_some_and(|reader| reader.is_accepted_at(&target.name))
+                });
+            if !has_counted {
+                target.state.probation.note_failure(&failure);
+            }
             if !failure.shows_entry() && *account != Account::Shown {
                 target.observe(address, Observation::ProvisionalFailure(failure));
             }

@@ -126,6 +126,10 @@ impl Attempts {
         self.is_known_good && !self.is_rejected()
     }
 
+    pub(super) fn is_accepted_at(&self, name: &str) -> bool {
+        self.accepted_by.iter().any(|server| server.split(ADDRESS_SEPARATOR).next() == Some(name))
+    }
+
     pub(super) fn is_rejected(&self) -> bool {
         self.last.values().any(|(answer, _)| matches!(answer, Answer::MayHaveCounted(..)))
     }

@@ -103,6 +103,11 @@ impl Reader {
         self.directory(server).is_some_and(|directory| directory.readable.is_ok())
     }
 
+    /// Returns true if this server has accepted the password of the service account.
+    pub fn is_accepted_at(&self, server: &str) -> bool {
+        self.login.as_ref().is_some_and(|login| login.attempts.lock().is_accepted_at(server))
+    }
+
     /// Prepares a connection for a read. If that fails, the read tries again, and reports the error.
     pub(in crate::upstream) async fn log_in_ahead(&self, connection: &mut UpstreamConnection, limit: Duration) {
         let _ = self.begin_read(connection, self.budget(limit)).await;
