@@ -20,6 +20,7 @@
 mod access_log;
 pub mod admin;
 mod audit;
+pub mod bypass;
 pub mod cli;
 pub mod clock;
 pub mod cluster;

@@ -3,11 +3,12 @@
 use std::alloc::System;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use bindproxy::cli::ask::{self, Verb};
 use bindproxy::cli::{
-    self, Cli, Command, ExplainArgs, ExplainSearchArgs, FlushArgs, OffendersArgs, Outcome, ReportArgs, connectivity,
-    termination_log,
+    self, BypassArgs, Cli, Command, ExplainArgs, ExplainSearchArgs, FlushArgs, OffendersArgs, Outcome, ReportArgs,
+    connectivity, termination_log,
 };
 use bindproxy::config::{self, LogLevel};
 use bindproxy::demo;
@@ -79,6 +80,10 @@ fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
         Command::Flush(FlushArgs { name, all, admin }) => {
             let verb = if *all { Verb::FlushAll } else { Verb::Flush { name: joined_name(name) } };
             ask::run_verb(&verb, admin, &mut out)
+        }
+        Command::Bypass(BypassArgs { length, end, admin }) => {
+            let length = if *end { Duration::ZERO } else { *length };
+            ask::run_verb(&Verb::Bypass { length, expected: Vec::new() }, admin, &mut out)
         }
         Command::Probe(arguments) => {
             writeln!(out, "{}", bindproxy::cli::probe::probe(arguments)?)?;

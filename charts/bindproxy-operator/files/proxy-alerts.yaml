@@ -113,7 +113,7 @@ groups:
 
   - alert: BindProxyPodWithoutUpstream
     # kubernetes-only: On hosts, BindproxyNoUpstream reports each proxy.
-    # A pod without a directory server stays ready, so only its own clients fail. The member of sidecars has none.
+    # A pod without a directory server stays ready, so only its own clients fail. The operator's member serves no clients.
     expr: |-
       max by (namespace, bindproxy, pod) (bindproxy_upstream_up{$selector}) == 0
       unless on (namespace, bindproxy) max by (namespace, bindproxy) (bindproxy_upstream_up{$selector}) == 0

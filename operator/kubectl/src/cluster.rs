@@ -235,6 +235,6 @@ pub fn proxy_status(pod: &Pod) -> Option<&ContainerStatus> {
     status.container_statuses.iter().chain(&status.init_container_statuses).flatten().find(|it| it.name == CONTAINER)
 }
 
-fn is_ready(pod: &Pod) -> bool {
+pub fn is_ready(pod: &Pod) -> bool {
     pod.metadata.deletion_timestamp.is_none() && proxy_status(pod).is_some_and(|container| container.ready)
 }

@@ -3,11 +3,13 @@
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use anyhow::Context as _;
 use bindproxy_client::{Form, Verb, in_terms_of_spec, joined_name};
 use bindproxy_terminal as terminal;
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use kube::ResourceExt as _;
 
 mod bind_proxy;
 mod bundle;
@@ -93,6 +95,17 @@ enum Command {
         #[command(flatten)]
         target: ProxyArg,
     },
+    /// Forward every bind in all pods for a limited time, as in an emergency.
+    Bypass {
+        /// Name of the BindProxy; required if the namespace has more than one.
+        name: Option<String>,
+        /// Time until the protection returns, such as 30m, 1h, or 2d; at most 7d.
+        #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = bindproxy_client::bypass_length)]
+        length: Duration,
+        /// End the bypass now.
+        #[arg(long, conflicts_with = "length")]
+        end: bool,
+    },
     /// Show the problems of a BindProxy and how to fix them. Connects from a pod to each directory server.
     Check {
         /// Name of the BindProxy; required if the namespace has more than one.
@@ -171,6 +184,9 @@ async fn run(Cli { cluster, command }: Cli) -> anyhow::Result<bool> {
             let authorities = bind_proxy::authorities(&cluster.bind_proxy(name.as_deref()).await?)?;
             return print(&terminal::lines(&authorities), true);
         }
+        Command::Bypass { name, length, end } => {
+            return bypass(&cluster, name.as_deref(), if end { Duration::ZERO } else { length }).await;
+        }
         Command::Check { name } => return check(&cluster, name.as_deref()).await,
         Command::Inject { name, options, service_account } => {
             return print_patch(&cluster, name.as_deref(), &options, service_account).await;
@@ -209,6 +225,14 @@ async fn last_week(cluster: &Cluster, bind_proxy: &BindProxy) -> Option<String> 
     let pods = cluster.pods(bind_proxy.metadata.name.as_deref()).await.ok()?;
     let answer = cluster.ask_any(&pods, &Verb::Report { days: 7 }, Form::Json).await.ok()?;
     week::summary(&answer.text)
+}
+
+async fn bypass(cluster: &Cluster, name: Option<&str>, length: Duration) -> anyhow::Result<bool> {
+    let pods = cluster.pods(name).await?;
+    // The pod that is asked does not know of one from which it has been cut off for long.
+    let expected = pods.iter().filter(|pod| cluster::is_ready(pod)).map(|pod| pod.name_any()).collect();
+    let answer = cluster.ask_any(&pods, &Verb::Bypass { length, expected }, Form::Text).await?;
+    print(&in_terms_of_spec(&answer.text), answer.is_good)
 }
 
 /// Prints the conditions, and what a pod finds when it connects to each server.

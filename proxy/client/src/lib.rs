@@ -19,6 +19,9 @@ use tokio::time::timeout;
 /// sidecar's loopback interface, and often its user, but not its environment.
 pub const LOOPBACK_TOKEN_VARIABLE: &str = "BINDPROXY_LOOPBACK_TOKEN";
 
+/// The protection returns after this time at the latest, even if the bypass is forgotten.
+pub const MAX_BYPASS: Duration = Duration::from_secs(7 * 86_400);
+
 /// Long, because a flush waits for every member that can be reached.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_ANSWER_BYTES: usize = 16 * 1024 * 1024;
@@ -51,6 +54,17 @@ pub enum Verb {
         name: String,
     },
     FlushAll,
+    /// Forward every bind on every member.
+    Bypass {
+        /// Zero ends the bypass.
+        length: Duration,
+        /// Node names that must acknowledge it, besides the members that the proxy knows.
+        expected: Vec<String>,
+    },
+    RemoveMember {
+        name: String,
+        undo: bool,
+    },
     /// Connect to each upstream and relay target.
     Check,
     /// What the proxies prevented, and the devices to work through.
@@ -151,6 +165,13 @@ fn route(verb: &Verb) -> Route {
         }
         Verb::Flush { name } => (Method::POST, "/api/v1/flush".to_owned(), Some(json!({ "name": name }))),
         Verb::FlushAll => (Method::POST, "/api/v1/flush".to_owned(), Some(json!({ "all": true }))),
+        Verb::Bypass { length, expected } => {
+            let body = json!({ "seconds": length.as_secs(), "expected": expected });
+            (Method::POST, "/api/v1/bypass".to_owned(), Some(body))
+        }
+        Verb::RemoveMember { name, undo } => {
+            (Method::POST, "/api/v1/remove-member".to_owned(), Some(json!({ "name": name, "undo": undo })))
+        }
         Verb::Check => (Method::GET, "/api/v1/check".to_owned(), None),
         Verb::Report { days } => (Method::GET, format!("/api/v1/report?days={days}"), None),
         Verb::PodStatus => (Method::GET, "/statusz".to_owned(), None),
@@ -234,10 +255,30 @@ pub fn joined_name(arguments: &[String]) -> String {
     arguments.join(if has_quoted { "\t" } else { " " })
 }
 
+/// Parses the value of `bypass --for`, such as `90s`, `1h30m`, or `2d`.
+pub fn bypass_length(text: &str) -> Result<Duration, &'static str> {
+    let seconds = |part: &str| {
+        let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400), ('w', 604_800)];
+        units
+            .iter()
+            .find_map(|(unit, seconds)| Some(part.strip_suffix(*unit)?.parse::<u64>().ok()?.saturating_mul(*seconds)))
+    };
+    let total = text
+        .split_inclusive(char::is_alphabetic)
+        .try_fold(0, |sum: u64, part| Some(sum.saturating_add(seconds(part)?)));
+    match total.map(Duration::from_secs) {
+        None => Err("use a number and a unit, such as 30m, 1h, or 2d"),
+        Some(Duration::ZERO) => Err("the time must not be zero; to end a bypass, use --end"),
+        Some(length) if length > MAX_BYPASS => Err("the limit is 7d; for a longer time, set cache.mode: Shadow"),
+        Some(length) => Ok(length),
+    }
+}
+
 /// Replaces fields of the configuration file, which hold paths, by the fields of a BindProxy, and a command for hosts by
 /// that of the kubectl plugin.
 pub fn in_terms_of_spec(text: &str) -> String {
-    const FIELDS: [(&str, &str); 5] = [
+    const FIELDS: [(&str, &str); 6] = [
+        ("`bindproxy bypass --end`", "`kubectl bindproxy bypass --end`"),
         ("`bindproxy check --connect`", "`kubectl bindproxy check`"),
         ("tls.caFile", "tls.ca"),
         ("tls.pinnedCertificateFile", "tls.pinnedCertificate"),

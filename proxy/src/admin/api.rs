@@ -2,17 +2,19 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bindproxy_help_desk::api::{
-    CheckReport, Explanation, FlushReport, FlushRequest, LockedAccounts, Offenders, ReloadReport, ReloadRequest,
-    Report, SprayReport, StatusReport, Unresolved,
+    ChangeReport, CheckReport, Explanation, FlushReport, FlushRequest, LockedAccounts, Offenders, ReloadReport,
+    ReloadRequest, Report, SprayReport, StatusReport, Unresolved,
 };
 use bindproxy_status::PodStatus;
 
+use crate::cluster::overview::RemovalError;
 use crate::cluster::peers::Awaited;
 use crate::config::SearchRule;
 
-/// Who has asked for a flush.
+/// Who has asked for a flush or a bypass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Requester {
     /// `None` unless they have signed in to the status page.
@@ -43,6 +45,11 @@ pub trait AdminApi: Send + Sync {
     /// Forgets failed binds, here and at the other members. A name may be written as for [`Self::explain`], but not
     /// in part.
     fn flush(&self, request: FlushRequest, by: Requester) -> Awaited<'_, Result<FlushReport, Unresolved>>;
+    /// Makes every member forward every bind for `length`, or ends that if it is zero. The members in `expected` must
+    /// answer too.
+    fn bypass(&self, length: Duration, expected: Vec<String>, by: Requester) -> Awaited<'_, ChangeReport>;
+    /// Makes every member stop expecting the one with this name, or expect it again.
+    fn remove_member(&self, name: String, is_removed: bool) -> Awaited<'_, Result<ChangeReport, RemovalError>>;
     /// Connects to each upstream and relay target.
     fn check(&self) -> Awaited<'_, CheckReport>;
     /// Returns the counts of the last `days` days, today included, and the devices to work through.

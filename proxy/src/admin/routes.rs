@@ -1,5 +1,7 @@
 //! The paths of the admin port and their handlers.
 
+use std::time::Duration;
+
 use axum::body::Bytes;
 use axum::extract::rejection::{BytesRejection, QueryRejection};
 use axum::extract::{DefaultBodyLimit, Extension, Query, RawQuery, Request, State};
@@ -8,11 +10,12 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use bindproxy_client::MAX_BYPASS;
 use bindproxy_core::stats::days::MAX_DAYS;
-use bindproxy_help_desk::api::{ErrorReport, Unresolved};
+use bindproxy_help_desk::api::{ChangeReport, ErrorReport, Unresolved};
 use bindproxy_help_desk::text;
 use bindproxy_help_desk::words::did_you_mean;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::api::Requester;
 use super::auth::{self, Local, Peer};
@@ -23,7 +26,7 @@ use super::{AdminState, flush_body};
 use crate::readiness::Admission;
 use crate::refusal::Denial;
 
-const PATHS: [&str; 16] = [
+const PATHS: [&str; 18] = [
     "GET /livez",
     "GET /readyz",
     "GET /startupz",
@@ -40,6 +43,8 @@ const PATHS: [&str; 16] = [
     "GET /api/v1/report?days=N",
     "POST /api/v1/flush",
     "POST /api/v1/reload",
+    "POST /api/v1/bypass",
+    "POST /api/v1/remove-member",
 ];
 
 /// The body contains at most one bind name, and no real DN is this long.
@@ -61,6 +66,8 @@ pub(super) fn router(state: AdminState) -> Router {
         .route("/api/v1/report", get(report))
         .route("/api/v1/flush", post(flush))
         .route("/api/v1/reload", post(reload))
+        .route("/api/v1/bypass", post(bypass))
+        .route("/api/v1/remove-member", post(remove_member))
         .method_not_allowed_fallback(wrong_method)
         .route_layer(from_fn_with_state(state.clone(), cache));
     Router::new()
@@ -304,6 +311,63 @@ async fn reload(State(state): State<AdminState>, headers: HeaderMap, body: Resul
     (status, answer(&headers, &report, text::reload)).into_response()
 }
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct BypassBody {
+    seconds: u64,
+    #[serde(default)]
+    expected: Vec<String>,
+}
+
+async fn bypass(
+    State(state): State<AdminState>,
+    Extension(Peer(peer)): Extension<Peer>,
+    headers: HeaderMap,
+    body: Result<Bytes, BytesRejection>,
+) -> Response {
+    let limit = MAX_BYPASS.as_secs();
+    match json_body(&headers, body).map(|body| serde_json::from_slice(&body)) {
+        Ok(Ok(BypassBody { seconds, expected })) if seconds <= limit => {
+            let by = Requester { login: None, address: peer.ip() };
+            changed(&headers, &state.api.bypass(Duration::from_secs(seconds), expected, by).await)
+        }
+        Ok(_) => {
+            let message =
+                format!(r#"body: send {{"seconds": N}} with at most {limit} seconds, or 0 to end the bypass"#);
+            error(StatusCode::BAD_REQUEST, message)
+        }
+        Err((status, message)) => error(status, message),
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RemovalBody {
+    name: String,
+    #[serde(default)]
+    undo: bool,
+}
+
+async fn remove_member(
+    State(state): State<AdminState>,
+    headers: HeaderMap,
+    body: Result<Bytes, BytesRejection>,
+) -> Response {
+    match json_body(&headers, body).map(|body| serde_json::from_slice(&body)) {
+        Ok(Ok(RemovalBody { name, undo })) => match state.api.remove_member(name, !undo).await {
+            Ok(report) => changed(&headers, &report),
+            Err(reason) => error(StatusCode::CONFLICT, reason.to_string()),
+        },
+        Ok(Err(_)) => error(StatusCode::BAD_REQUEST, r#"body: send {"name": "MEMBER"}"#.to_owned()),
+        Err((status, message)) => error(status, message),
+    }
+}
+
+fn changed(headers: &HeaderMap, report: &ChangeReport) -> Response {
+    let status = if report.is_complete() { StatusCode::OK } else { StatusCode::ACCEPTED };
+    (status, answer(headers, report, text::change)).into_response()
+}
+
 /// Returns the body of a request that changes something, or the status and the message of its refusal.
 fn json_body(headers: &HeaderMap, body: Result<Bytes, BytesRejection>) -> Result<Bytes, (StatusCode, String)> {
     // Protects against cross-site request forgery. Any web page can make a browser POST `text/plain` or a form to
@@ -333,7 +397,7 @@ async fn no_such_path() -> Response {
 async fn wrong_method() -> Response {
     error(
         StatusCode::METHOD_NOT_ALLOWED,
-        "wrong method: flush and reload need POST, all other paths need GET".to_owned(),
+        "wrong method: flush, reload, bypass, and remove-member need POST, all other paths need GET".to_owned(),
     )
 }
 

@@ -6,7 +6,7 @@ use bindproxy_help_desk::api::Person;
 use bindproxy_help_desk::words::rfc3339;
 use serde_json::{Value, json};
 
-use super::event::{Event, Reporter, SOURCE_STOPPED, SPRAY_HIT, SPRAYED, Shown, extent, milliseconds};
+use super::event::{Event, Reporter, SOURCE_STOPPED, SPRAY_HIT, SPRAYED, Shown, bypass_words, extent, milliseconds};
 use crate::admin::answers::Flush;
 
 pub(super) const VERSION: &str = "8.11.0";
@@ -85,6 +85,13 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
                 value["bindproxy"] = json!({ "by": login });
             }
             set_source(&mut value, reporter.place(by.address.into()));
+            value
+        }
+        Event::Bypass { command, at } => {
+            let (action, message) = bypass_words(command);
+            let mut value = change(milliseconds(*at), action, json!({ "name": "*" }), message);
+            value["bindproxy"] = json!({ "until": time(milliseconds(*at + command.length)) });
+            set_source(&mut value, reporter.place(command.by.address.into()));
             value
         }
     };

@@ -9,7 +9,7 @@ use bindproxy_core::store::sprays::SprayEvent;
 use bindproxy_core::time::Tick;
 use bindproxy_help_desk::api::{LockedAccount, Person};
 
-use crate::admin::answers::Flush;
+use crate::admin::answers::{BypassCommand, Flush};
 use crate::config::{Application, Config, Source};
 use crate::gate::NewStop;
 
@@ -44,6 +44,10 @@ pub enum Event {
         flush: Flush,
         at: Duration,
     },
+    Bypass {
+        command: BypassCommand,
+        at: Duration,
+    },
 }
 
 impl Event {
@@ -54,8 +58,17 @@ impl Event {
             Self::Spraying { news: SprayEvent::Sprayed(_, listener), .. } => Some(listener),
             Self::Spraying { news: SprayEvent::Hit(hit), .. } => Some(&hit.listener),
             Self::Stopped { news, .. } => Some(&news.listener),
-            Self::Locked { .. } | Self::Unlocked { .. } | Self::Flushed { .. } => None,
+            Self::Locked { .. } | Self::Unlocked { .. } | Self::Flushed { .. } | Self::Bypass { .. } => None,
         }
+    }
+}
+
+/// Returns the action and the message of a bypass command.
+pub(super) fn bypass_words(command: &BypassCommand) -> (&'static str, &'static str) {
+    if command.length.is_zero() {
+        ("bypass-ended", "the bypass was ended, so the configured protection applies")
+    } else {
+        ("bypass-started", "a bypass was started, so every bind is forwarded")
     }
 }
 

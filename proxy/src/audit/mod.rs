@@ -63,6 +63,7 @@ impl Auditor {
                 () = tokio::time::sleep(READ_EVERY) => false,
             };
             let flushes = self.api.take_flushes();
+            let bypasses = self.api.take_bypasses();
             let stops = self.shared.gate.take_stops();
             let settings = self.settings.load_full();
             if let Some(audit) = &settings.config.audit {
@@ -70,6 +71,7 @@ impl Auditor {
                 events.extend(self.spraying());
                 events.extend(stops.into_iter().map(|news| self.stopped(news)));
                 events.extend(flushes.into_iter().map(|flush| Event::Flushed { flush, at: self.now() }));
+                events.extend(bypasses.into_iter().map(|command| Event::Bypass { command, at: self.now() }));
                 if reading >= next_search && !is_last && self.shared.status.started() {
                     next_search = reading + LOCKS_EVERY;
                     events.extend(self.locks().await);

@@ -5,7 +5,7 @@ use bindproxy_core::store::sprays::SprayEvent;
 use bindproxy_help_desk::api::Person;
 use serde_json::{Value, json};
 
-use super::event::{Event, Reporter, SOURCE_STOPPED, SPRAY_HIT, SPRAYED, Shown, extent, milliseconds};
+use super::event::{Event, Reporter, SOURCE_STOPPED, SPRAY_HIT, SPRAYED, Shown, bypass_words, extent, milliseconds};
 use crate::admin::answers::Flush;
 
 pub(super) const AUTHENTICATION: u32 = 3002;
@@ -103,6 +103,17 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
                 set(&mut value, "actor", json!({ "user": { "name": login } }));
             }
             set_endpoint(&mut value, reporter.place(by.address.into()));
+            value
+        }
+        Event::Bypass { command, at } => {
+            let (action, message) = bypass_words(command);
+            let mut value = basis(ACCOUNT_CHANGE, OTHER, MEDIUM, SUCCESS, milliseconds(*at), reporter);
+            set(&mut value, "activity_name", json!("Bypass"));
+            set(&mut value, "user", json!({ "name": "*" }));
+            set(&mut value, "message", json!(message));
+            set(&mut value["unmapped"], "action", json!(action));
+            set(&mut value["unmapped"], "until", json!(milliseconds(*at + command.length)));
+            set_endpoint(&mut value, reporter.place(command.by.address.into()));
             value
         }
     };

@@ -18,7 +18,7 @@ use serde_json::Value;
 use super::event::{Event, Reporter};
 use super::{ecs, ocsf};
 use crate::admin::Requester;
-use crate::admin::answers::Flush;
+use crate::admin::answers::{BypassCommand, Flush};
 use crate::config;
 use crate::gate::NewStop;
 
@@ -78,6 +78,7 @@ fn events() -> Vec<Event> {
         Event::Spraying { news: SprayEvent::Hit(hit), at: NOW },
         stopped(StoppedSources::Guessing(vec![mail_server]), mail_server),
         stopped(StoppedSources::All, Source::local()),
+        Event::Bypass { command: BypassCommand { length: Duration::from_secs(3600), by: requester(None) }, at: NOW },
     ]
 }
 
@@ -147,8 +148,9 @@ fn every_kind_of_event_is_tested() {
         Event::Locked { .. } => 4,
         Event::Unlocked { .. } => 5,
         Event::Flushed { .. } => 6,
+        Event::Bypass { .. } => 7,
     };
-    assert_eq!(events().iter().map(kind).collect::<BTreeSet<_>>(), (0..=6).collect());
+    assert_eq!(events().iter().map(kind).collect::<BTreeSet<_>>(), (0..=7).collect());
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The commands that query a running proxy: `status`, `offenders`, `sprays`, `report`, `explain` and `flush`.
+//! The commands that send a request to a running proxy, such as `status`, `explain` and `flush`.
 
 use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 pub use bindproxy_client::Verb;
-use bindproxy_client::{AskError, Form, LOOPBACK_TOKEN_VARIABLE};
+use bindproxy_client::{Answer, AskError, Form, LOOPBACK_TOKEN_VARIABLE};
 use bindproxy_process::environment;
 use bindproxy_terminal::safe;
 use tokio::net::TcpStream;
@@ -22,14 +22,17 @@ use crate::net::resolve::Resolver;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Sends a request to a running proxy and writes the answer to `out`. Returns [`Outcome::Fault`] if a member did not
-/// acknowledge a flush.
+/// acknowledge a change.
 pub fn run_verb(verb: &Verb, options: &AdminArgs, out: &mut impl Write) -> anyhow::Result<Outcome> {
     let form = form(options.output, matches!(verb, Verb::Report { .. }))?;
-    let change = matches!(verb, Verb::Flush { .. } | Verb::FlushAll).then_some("flush");
+    let change = match verb {
+        Verb::Flush { .. } | Verb::FlushAll => Some("flush"),
+        Verb::Bypass { .. } => Some("bypass"),
+        Verb::RemoveMember { .. } => Some("removal"),
+        _ => None,
+    };
     let Some(proxy) = find_proxy(change, options)? else { return Ok(Outcome::BadConfiguration) };
-    let answer =
-        proxy.exchange(async |stream, host, token| bindproxy_client::ask(stream, host, token, verb, form).await)?;
-    let answer = answer.map_err(|error| proxy.explained(error))?;
+    let answer = proxy.ask(verb, form)?;
     out.write_all(answer.text.as_bytes())?;
     Ok(if answer.is_good { Outcome::Done } else { Outcome::Fault })
 }
@@ -49,6 +52,12 @@ pub(super) struct RunningProxy {
 }
 
 impl RunningProxy {
+    pub(super) fn ask(&self, verb: &Verb, form: Form) -> anyhow::Result<Answer> {
+        let answer =
+            self.exchange(async |stream, host, token| bindproxy_client::ask(stream, host, token, verb, form).await)?;
+        answer.map_err(|error| self.explained(error))
+    }
+
     /// Connects, and calls `send` with the stream, the host and the token.
     pub(super) fn exchange<T>(&self, send: impl AsyncFnOnce(TcpStream, &str, Option<&str>) -> T) -> anyhow::Result<T> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting")?;

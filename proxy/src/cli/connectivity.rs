@@ -35,7 +35,7 @@ pub(super) async fn report(dialer: &Arc<Dialer>, loaded: &Loaded) -> anyhow::Res
     let settings = Settings::build(loaded, &metrics, None)?;
     let relays = Relays::build(loaded, &metrics)?;
     let settings = settings.discovered(dialer).await;
-    let circumstances = Circumstances { has_different_key: false, now: dialer.clock.now() };
+    let circumstances = Circumstances::alone(dialer.clock.now());
     let mut report = connectivity::check_connectivity(dialer, &settings, &relays, circumstances, Duration::MAX).await;
     checker::check_all_now(dialer, &settings.targets).await;
     report.findings.extend(connectivity::sick_servers(&settings.targets));

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::num::NonZeroU16;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use bindproxy_process::logging::LogFormat;
 use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
@@ -21,6 +22,7 @@ mod manual;
 mod ownership;
 pub mod probe;
 pub mod reload;
+mod service_user;
 mod standalone;
 pub mod termination_log;
 
@@ -47,7 +49,7 @@ pub struct Cli {
 pub enum Command {
     /// Inspect a directory, and write a configuration that protects its accounts.
     Init(init::InitArgs),
-    /// Add a host to this proxy's cluster.
+    /// Add, update, or remove a host of this proxy's cluster, or rotate its keys.
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
     /// Run the proxy until SIGTERM or SIGINT; SIGHUP reloads the configuration.
@@ -72,6 +74,8 @@ pub enum Command {
     ExplainSearch(ExplainSearchArgs),
     /// Clear the cached failures and searches of one user, or of all users, on every cluster member.
     Flush(FlushArgs),
+    /// Forward every bind on every cluster member for a limited time, as in an emergency.
+    Bypass(BypassArgs),
     /// Read the rootDSE of a directory, directly or through a proxy; exits with 0 if it responds.
     Probe(ProbeArgs),
     /// Print a shell completion script.
@@ -303,6 +307,20 @@ pub struct FlushArgs {
     pub admin: AdminArgs,
 }
 
+/// Arguments of `bypass`.
+#[derive(Clone, Debug, Args)]
+pub struct BypassArgs {
+    /// Time until the protection returns, such as 30m, 1h, or 2d; at most 7d.
+    #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = bindproxy_client::bypass_length)]
+    pub length: Duration,
+    /// End the bypass now.
+    #[arg(long, conflicts_with = "length")]
+    pub end: bool,
+    /// The proxy to ask.
+    #[command(flatten)]
+    pub admin: AdminArgs,
+}
+
 /// Arguments of `probe`.
 #[derive(Clone, Debug, Args)]
 pub struct ProbeArgs {
@@ -371,6 +389,11 @@ pub fn check(
             let audit_file = if connect { None } else { config::unwritable_audit_file(&loaded.config) };
             for warning in loaded.warnings.iter().chain(&audit_file) {
                 writeln!(err, "warning: {warning}")?;
+            }
+            let unreadable = service_user::unreadable(files, config::named_files(&loaded.config));
+            if !unreadable.is_empty() {
+                writeln!(err, "{}", unreadable.join("\n"))?;
+                return Ok(Outcome::BadConfiguration);
             }
             let comment = if show { "# " } else { "" };
             writeln!(out, "{comment}{}: good", config::names(files))?;

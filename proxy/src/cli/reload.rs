@@ -45,7 +45,7 @@ fn by_socket(socket: &Path, force: bool, form: Form) -> anyhow::Result<Answer> {
     Ok(Answer { text, is_good: report.rejection.is_none() })
 }
 
-fn by_admin_port(proxy: &RunningProxy, force: bool, form: Form) -> anyhow::Result<Answer> {
+pub(super) fn by_admin_port(proxy: &RunningProxy, force: bool, form: Form) -> anyhow::Result<Answer> {
     let send = async |stream, host: &str, token: Option<&str>| {
         bindproxy_client::reload(stream, host, token, force, form).await
     };

@@ -7,6 +7,7 @@
 pub mod clock;
 pub mod handle;
 pub(crate) mod mesh;
+pub mod overview;
 pub mod peers;
 mod pending_updates;
 mod report;

@@ -15,6 +15,7 @@ pub(super) fn of(node: &Node, unlisted: &BTreeSet<NodeId>) -> ClusterReport {
         node: settings.name.clone(),
         joined: node.phase() != MemberPhase::Joining,
         members: node.members().map(|it| member(it, &settings.keys, unlisted)).collect(),
+        missing: Vec::new(),
     }
 }
 
@@ -35,5 +36,8 @@ fn member(member: &Member, own_keys: &KeyIds, unlisted: &BTreeSet<NodeId>) -> Me
         mode: Mode::Unknown,
         unlisted: unlisted.contains(&member.node),
         different_key: member.has_different_key(own_keys),
+        removed: false,
+        comparison: None,
+        lockout: None,
     }
 }

@@ -19,6 +19,7 @@ use tokio::sync::mpsc;
 use super::handle::{ClusterHandle, Input};
 use super::mesh::discovery::{self, PeerSource};
 use super::mesh::{Mesh, Process, accept};
+use super::overview::{INVITED_MEMBERS_FILE, Oversight, Overview, SavedMembers};
 use super::waiter::Waiter;
 use crate::config::{Cluster, Loaded, Peers};
 use crate::net::event_loop;
@@ -109,7 +110,14 @@ pub fn start(
 ) -> Result<(Arc<ClusterHandle>, JoinHandle<()>), ClusterError> {
     let Bound { listener, settings, tls, places, address } = bound;
     let name = settings.effective_node_name();
-    let report = ClusterReport { name: settings.name.clone(), node: name.clone(), joined: false, members: Vec::new() };
+    let report = ClusterReport {
+        name: settings.name.clone(),
+        node: name.clone(),
+        joined: false,
+        members: Vec::new(),
+        missing: Vec::new(),
+    };
+    start_overview(&process.overview, &settings, loaded, &places);
     // Every start gets a new random node ID, so peers never confuse it with the previous run.
     let node = NodeId(rand::rng().next_u64());
     let (handle, inputs) =
@@ -136,6 +144,26 @@ pub fn start(
     };
     let thread = event_loop::spawn("cluster", || run(start, inputs));
     Ok((handle, thread.map_err(ClusterError::Thread)?))
+}
+
+fn start_overview(overview: &Overview, settings: &Cluster, loaded: &Loaded, places: &[PeerSource]) {
+    let oversight = oversight(loaded);
+    let listed = places.iter().filter(|_| oversight == Oversight::PresenceAndSettings).filter_map(PeerSource::entry);
+    overview.start(settings.effective_node_name(), oversight, listed);
+    let invited = loaded.layers.file_of("cluster.name").map(|file| file.with_file_name(INVITED_MEMBERS_FILE));
+    for path in SavedMembers::path(&loaded.config).into_iter().chain(invited) {
+        overview.merge(SavedMembers::read(&path, settings).map(SavedMembers::into_members).unwrap_or_default());
+    }
+}
+
+pub fn oversight(loaded: &Loaded) -> Oversight {
+    match loaded.config.cluster.as_ref().and_then(Cluster::peers) {
+        // The operator gives this option to all its pods.
+        _ if loaded.overrides.peers_service.is_some() => Oversight::Nothing,
+        Some(Peers::Static(_)) => Oversight::PresenceAndSettings,
+        Some(Peers::Dns { .. } | Peers::Srv { .. }) => Oversight::Settings,
+        None => Oversight::Nothing,
+    }
 }
 
 async fn run(start: Start, mut inputs: mpsc::UnboundedReceiver<Input>) {

@@ -82,6 +82,9 @@ mod tests {
         let member = |&(name, state): &(&str, MemberState)| MemberReport {
             unlisted: false,
             different_key: false,
+            removed: false,
+            comparison: None,
+            lockout: None,
             name: name.to_owned(),
             state,
             standing: MemberStanding::Joined,
@@ -89,6 +92,7 @@ mod tests {
             mode: Default::default(),
         };
         ClusterReport {
+            missing: Vec::new(),
             name: "corp".to_owned(),
             node: node.to_owned(),
             joined: true,

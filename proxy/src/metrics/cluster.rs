@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 pub use bindproxy_core::decision::ask_owner::LeaseResult;
-use prometheus::{IntCounter, IntGauge};
+use prometheus::{IntCounter, IntGauge, IntGaugeVec};
 
 use super::histogram::Histogram;
 use super::labels::CoreLabel as _;
-pub use super::labels::{ClusterRejection, Completeness, MessageDirection, MessageKind, PeerState, SyncResult};
+pub use super::labels::{
+    ClusterRejection, Completeness, MemberProblem, MessageDirection, MessageKind, PeerState, SyncResult,
+};
 use super::register::Registrar;
 use super::table;
 
@@ -24,6 +26,7 @@ pub struct ClusterMetrics {
     pub lockouts_prevented: IntCounter,
     /// Errors while accepting connections from members.
     pub accept_faults: IntCounter,
+    member_problems: IntGaugeVec,
     peers: Vec<IntGauge>,
     links: Vec<IntGauge>,
     joined: Vec<IntGauge>,
@@ -58,6 +61,7 @@ impl ClusterMetrics {
             clock_jumps: counter(&table::CLUSTER_CLOCK_JUMPS),
             lockouts_prevented: counter(&table::CLUSTER_LOCKOUTS_PREVENTED),
             accept_faults: counter(&table::CLUSTER_ACCEPT_FAULTS),
+            member_problems: registrar.gauges(&table::CLUSTER_MEMBER_PROBLEM),
             peers: gauges(&table::CLUSTER_PEERS, PeerState::LABELS),
             links: gauges(&table::CLUSTER_LINKS, MessageDirection::LABELS),
             joined: gauges(&table::CLUSTER_JOINED, Completeness::LABELS),
@@ -73,6 +77,14 @@ impl ClusterMetrics {
     /// Sets the number of other members in this state.
     pub fn set_peers(&self, state: PeerState, count: usize) {
         self.peers[state as usize].set(i64::try_from(count).unwrap_or(i64::MAX));
+    }
+
+    /// Replaces the problems of the other members, which are given by node name.
+    pub fn set_member_problems<'a>(&self, problems: impl Iterator<Item = (&'a str, MemberProblem)>) {
+        self.member_problems.reset();
+        for (member, problem) in problems {
+            self.member_problems.with_label_values(&[member, MemberProblem::LABELS[problem as usize]]).set(1);
+        }
     }
 
     /// Returns the number of open connections that this process opened (`Out`) or accepted (`In`).

@@ -357,6 +357,18 @@ closed_label! {
 }
 
 closed_label! {
+    /// What is wrong with another member.
+    MemberProblem {
+        /// It is listed or remembered, and unreachable.
+        Missing = "missing",
+        /// Its protective settings or secrets differ.
+        Different = "different",
+        /// It was removed, and has connected again.
+        Removed = "removed",
+    }
+}
+
+closed_label! {
     /// The state of another member.
     PeerState {
         /// Connected in both directions.

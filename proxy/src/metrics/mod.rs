@@ -118,6 +118,7 @@ pub struct Metrics {
     account_reads: AccountReads,
     unprotected: Vec<IntCounter>,
     lockout_safe: IntGauge,
+    bypass_remaining: IntGauge,
     lockout_at_risk: IntGauge,
     audited: Vec<IntCounter>,
     unexpected: IntCounter,
@@ -202,6 +203,7 @@ impl Metrics {
             account_reads: AccountReads(each(&table::ACCOUNT_READS, AccountRead::LABELS)),
             unprotected: each(&table::UNPROTECTED_ATTEMPTS, UnprotectedAttempt::LABELS),
             lockout_safe: gauge(&table::LOCKOUT_SAFE),
+            bypass_remaining: gauge(&table::BYPASS_REMAINING),
             lockout_at_risk: gauge(&table::LOCKOUT_AT_RISK),
             audited: each(&table::AUDIT_EVENTS, AuditResult::LABELS),
             unexpected: counter(&table::UPSTREAM_UNEXPECTED),
@@ -388,6 +390,10 @@ impl Metrics {
     /// Sets the gauge that is 1 while the proxy enforces, and knows that this does not keep every account open.
     pub fn lockout_at_risk(&self, at_risk: bool) {
         self.lockout_at_risk.set(i64::from(at_risk));
+    }
+
+    pub fn bypass_remaining(&self, seconds: i64) {
+        self.bypass_remaining.set(seconds);
     }
 
     pub fn state_file_failing(&self, is_failing: bool) {

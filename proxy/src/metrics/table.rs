@@ -8,9 +8,9 @@ use bindproxy_core::search_cache::invalidations::SearchRemoval;
 
 use super::labels::{
     AccountRead, AnswerPath, AuditResult, BindDecision, BindResult, CloseReason, ClusterRejection, Completeness,
-    ConnectFailure, CoreLabel as _, EndpointState, Lookup, MessageDirection, MessageKind, Operation, Origin, OwnReason,
-    PeerState, PoolState, RelayResult, Reload, Removal, RequestResult, SearchLookup, SickReason, StreamDirection,
-    SyncResult, TimedOperation, UpstreamResult, Would,
+    ConnectFailure, CoreLabel as _, EndpointState, Lookup, MemberProblem, MessageDirection, MessageKind, Operation,
+    Origin, OwnReason, PeerState, PoolState, RelayResult, Reload, Removal, RequestResult, SearchLookup, SickReason,
+    StreamDirection, SyncResult, TimedOperation, UpstreamResult, Would,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -195,6 +195,8 @@ families! {
         "1 if a single old password cannot lock a user's account. 0 if it can, if a lockout policy is unknown, while an upstream that account state is read from is down, or while an account has too many logins in progress and for one minute afterward.";
     LOCKOUT_AT_RISK = Kind::Gauge, "bindproxy_lockout_at_risk", [],
         "1 if the directory's lockout policy is known, no listener is in shadow mode, and a single old password can still lock a user's account. Other domains and servers that accept no binds do not set it to 1. Updated once a minute.";
+    BYPASS_REMAINING = Kind::Gauge, "bindproxy_bypass_remaining_seconds", [],
+        "Time until the bypass ends and the protection returns. 0 without a bypass.";
     QUEUE_WAITING = Kind::Gauge, "bindproxy_upstream_queue_waiting", [],
         "Sessions that are waiting for a connection to a directory server because all connections are in use.";
     QUEUE_TIMEOUTS = Kind::Counter, "bindproxy_upstream_queue_timeouts_total", [],
@@ -214,6 +216,9 @@ families! {
         "Other cluster members, by state. A member is `alive` if it is connected in both directions, `suspect` while a connection is missing, and `left` after it announced that it is leaving.";
     CLUSTER_DISCOVERED = Kind::Gauge, "bindproxy_cluster_discovered_peers", [],
         "Addresses of other members that discovery found.";
+    CLUSTER_MEMBER_PROBLEM = Kind::Gauge, "bindproxy_cluster_member_problem",
+        [open("member", "the node name"), closed("problem", MemberProblem::LABELS)],
+        "1 for each other member that is missing, has different settings, or has connected again after it was removed. The operator's pods do not report it.";
     CLUSTER_OVER_BOUND = Kind::Gauge, "bindproxy_cluster_discovery_ignored_addresses", [],
         "Addresses that the last discovery ignored because they exceeded the limit of 256.";
     CLUSTER_LINKS = Kind::Gauge, "bindproxy_cluster_links", [closed("direction", MessageDirection::LABELS)],

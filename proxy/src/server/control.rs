@@ -9,6 +9,7 @@ use bindproxy_core::store::{SWEEP_SLOTS_PER_SHARD, Stats};
 use tokio::sync::oneshot;
 
 use super::listeners::{Opening, open_when_joined};
+use super::member_watch::MemberWatch;
 use super::reload::Reloader;
 use super::state_file::StateFile;
 use super::{admission, status_page, upkeep};
@@ -30,6 +31,7 @@ pub(super) struct Control {
     pub settings: Arc<ArcSwap<Settings>>,
     pub reloader: Arc<Reloader>,
     pub state_file: Arc<StateFile>,
+    pub member_watch: Arc<MemberWatch>,
     pub admin_socket: std::net::TcpListener,
     /// The socket of the status page, if it is configured.
     pub page_socket: Option<std::net::TcpListener>,
@@ -43,22 +45,33 @@ pub(super) struct Control {
 
 impl Control {
     pub(super) async fn run(self) {
-        let Self { shared, settings, reloader, state_file, admin_socket, page_socket, addresses, opening, stopped } =
-            self;
+        let Self {
+            shared,
+            settings,
+            reloader,
+            state_file,
+            member_watch,
+            admin_socket,
+            page_socket,
+            addresses,
+            opening,
+            stopped,
+        } = self;
         upkeep::start(&shared, &settings, &reloader);
         tokio::spawn(probe::run(reloader.relays(), shared.dialer.clone()));
         tokio::spawn(sweep_store(shared.clone(), settings.clone()));
         tokio::spawn(expire_devices(shared.clone()));
         tokio::spawn(shared.statistics.clone().count_jointly());
         tokio::spawn(state_file.clone().run(settings.clone()));
-        if let Some(opening) = opening {
-            tokio::spawn(open_when_joined(shared.clone(), opening));
-        }
         let peers: Arc<dyn Peers> = match shared.gate.cluster() {
             Some(cluster) => cluster.clone(),
             None => Arc::new(Alone),
         };
         let api = Arc::new(Api::new(shared.clone(), settings.clone(), reloader.relays(), addresses, peers));
+        if let Some(opening) = opening {
+            tokio::spawn(open_when_joined(shared.clone(), api.clone(), opening));
+        }
+        tokio::spawn(member_watch.clone().run(api.clone(), settings.clone()));
         tokio::spawn(admission::run(shared.status.clone(), settings.clone(), api.clone(), shared.clock));
         let (stop_auditor, auditor_stopped) = oneshot::channel::<()>();
         let auditor = Auditor { shared: shared.clone(), settings: settings.clone(), api: api.clone() };
@@ -89,6 +102,7 @@ impl Control {
         if tokio::time::timeout(admin::LAST_ANSWERS, auditor).await.is_err() {
             tracing::warn!("audit events are lost, because the last ones could not be written in time");
         }
+        member_watch.save(&settings.load().config);
         state_file.close(&settings.load().config.cache);
     }
 }

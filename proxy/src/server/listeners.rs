@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::admin::answers::Api;
 use crate::config::{Cidr, Listener};
 use crate::listener::accept;
 use crate::listener::admission::Admission;
@@ -65,12 +66,14 @@ pub(super) fn open_listeners(shared: &Arc<Shared>, opening: Opening) -> Result<(
 }
 
 /// Opens the listeners once the process has joined its cluster, or after [`JOIN_TIMEOUT`].
-pub(super) async fn open_when_joined(shared: Arc<Shared>, opening: Opening) {
+pub(super) async fn open_when_joined(shared: Arc<Shared>, api: Arc<Api>, opening: Opening) {
     if let Some(cluster) = shared.gate.cluster()
         && tokio::time::timeout(JOIN_TIMEOUT, cluster.joined()).await.is_err()
     {
         tracing::error!("the cluster thread does not respond, opening the listeners without it");
     }
+    // During a bypass, this member would otherwise reject its first binds.
+    api.compare_members().await;
     if shared.status.is_draining() {
         return;
     }

@@ -7,6 +7,7 @@ mod discovery;
 mod drain;
 mod drain_times;
 mod listeners;
+mod member_watch;
 mod new_servers;
 mod reload;
 pub(crate) mod reload_socket;
@@ -39,6 +40,7 @@ use crate::clock::Clock;
 use crate::cluster;
 use crate::cluster::clock::ClusterClock;
 use crate::cluster::mesh::{Host, Process};
+use crate::cluster::overview::Oversight;
 use crate::cluster::roster::Peer;
 use crate::cluster::start::{Bound, ClusterError};
 use crate::cluster::waiter::Waiter;
@@ -50,6 +52,7 @@ use crate::net::event_loop;
 use crate::relay::{RelayError, Relays};
 use crate::server::control::Control;
 use crate::server::listeners::{Opening, addresses_of, open_listeners, shown_addresses};
+use crate::server::member_watch::MemberWatch;
 use crate::server::reload::Reloader;
 use crate::server::state_file::StateFile;
 use crate::upstream::discover::endpoints::TargetError;
@@ -113,8 +116,11 @@ impl Server {
         shared.configure_searches(&loaded.config, &settings::policy(loaded, &random_key).keys);
         shared.gate.sprays().configure(&loaded.config);
         let role = if membership.is_some() { Role::Member } else { Role::Single };
+        // Members from DNS come and go, so they pass their counts on instead.
+        let saves_counts = role == Role::Single || cluster::start::oversight(loaded) == Oversight::PresenceAndSettings;
+        let member_watch = MemberWatch::open(&shared, &loaded.config);
         let (state_file, saved) =
-            StateFile::open(&loaded.config.cache, role, shared.gate.clone(), shared.status.clone());
+            StateFile::open(&loaded.config.cache, role, saves_counts, shared.gate.clone(), shared.status.clone());
         let settings = Arc::new(ArcSwap::from(first));
         let reloader =
             Arc::new(Reloader::new(shared.clone(), settings.clone(), relays.clone(), random_key, log, loaded));
@@ -151,6 +157,7 @@ impl Server {
             settings,
             reloader: reloader.clone(),
             state_file,
+            member_watch,
             admin_socket,
             page_socket,
             addresses: shown,
@@ -220,6 +227,7 @@ fn join_cluster(
         clock: shared.clock,
         time: shared.gate.time().clone(),
         metrics: shared.metrics.clone(),
+        overview: shared.overview.clone(),
         host: Box::new(ClusterHost(shared.clone())),
     };
     let (cluster, thread) = cluster::start::start(process, &shared.status, bound, loaded, saved)?;

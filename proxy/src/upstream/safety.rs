@@ -13,7 +13,17 @@ use super::targets::Targets;
 pub struct Circumstances {
     /// True if a connected cluster member shares no hashing key with this one.
     pub has_different_key: bool,
+    /// The verdict of the weakest other member, if it is not safe.
+    pub weakest_member: Option<Safety>,
+    pub is_bypassed: bool,
     pub now: ProcessTick,
+}
+
+impl Circumstances {
+    /// Returns those of a proxy that has no cluster and no bypass.
+    pub fn alone(now: ProcessTick) -> Self {
+        Self { has_different_key: false, weakest_member: None, is_bypassed: false, now }
+    }
 }
 
 pub fn options(targets: &Targets) -> Options<'_> {
@@ -28,7 +38,7 @@ pub fn options(targets: &Targets) -> Options<'_> {
 
 /// `target` is `None` for an upstream without servers.
 pub fn assess(targets: &Targets, target: Option<&Target>, survey: Survey<'_>, circumstances: Circumstances) -> Safety {
-    let Circumstances { has_different_key, now } = circumstances;
+    let Circumstances { has_different_key, weakest_member, is_bypassed, now } = circumstances;
     let reader = targets.reader.as_deref();
     let observed = Observed {
         too_many_logins: reader.is_some_and(|reader| reader.has_too_many_logins()),
@@ -40,5 +50,5 @@ pub fn assess(targets: &Targets, target: Option<&Target>, survey: Survey<'_>, ci
         }),
         different_key: has_different_key,
     };
-    assessment::assess(&options(targets), survey, observed)
+    assessment::of_cluster(assessment::assess(&options(targets), survey, observed), weakest_member, is_bypassed)
 }

@@ -28,8 +28,11 @@ use self::sessions::SessionTable;
 use self::settings::{CLOCKS_APART, Settings};
 use crate::access_log::Recorder;
 use crate::access_log::queue::Queues;
+use crate::bypass::Bypass;
 use crate::clock::Clock;
 use crate::cluster::clock::ClusterClock;
+use crate::cluster::overview::{self, Overview};
+use crate::cluster::peers::Peers as _;
 use crate::cluster::waiter::Waiter;
 use crate::config::Config;
 use crate::gate::Gate;
@@ -59,6 +62,8 @@ pub struct Shared {
     pub status: Arc<Status>,
     pub dialer: Arc<Dialer>,
     pub retirement: Retirement,
+    pub bypass: Bypass,
+    pub overview: Arc<Overview>,
     pub(crate) access_log: Arc<Queues>,
     pub(crate) logged_in_requests: Arc<RequestBudget>,
     pub(crate) unauthenticated_requests: Arc<RequestBudget>,
@@ -107,7 +112,10 @@ impl Shared {
     pub(crate) fn circumstances(&self) -> Circumstances {
         let has_different_key =
             self.gate.cluster().is_some_and(|it| it.peers().iter().any(|peer| peer.has_different_key));
-        Circumstances { has_different_key, now: self.clock.now() }
+        let report = self.gate.cluster().and_then(|cluster| cluster.report());
+        let weakest_member = report.and_then(|report| overview::weakest(&self.overview.complete(report)));
+        let now = self.clock.now();
+        Circumstances { has_different_key, weakest_member, is_bypassed: self.bypass.is_active(now), now }
     }
 
     pub fn new(
@@ -121,6 +129,8 @@ impl Shared {
         let gate = Gate::new(cache, time, clock, metrics.clone(), workers);
         Arc::new(Self {
             clock,
+            bypass: Bypass::default(),
+            overview: Arc::default(),
             statistics: Statistics::new(gate.clone()),
             searches: SearchCache::new(Box::new(gate.clone()), metrics.search_cache()),
             gate,

@@ -21,6 +21,8 @@ pub enum Safety {
     ThresholdTooLow { failures: Option<u32>, max_failures: u32 },
     /// Every bind of a listener in shadow mode reaches the directory.
     Shadow,
+    /// `bindproxy bypass` forwards every bind for a limited time.
+    Bypass,
     /// For some account, the proxy does not see enough to keep it open. With other domains, that is not known.
     Unprotected { gap: UnprotectedReason },
     /// `directory` is configured, but shows no policy.
@@ -40,6 +42,7 @@ impl Safety {
             Self::NoLockout | Self::Safe { .. } => true,
             Self::ThresholdTooLow { .. }
             | Self::Shadow
+            | Self::Bypass
             | Self::Unprotected { .. }
             | Self::PolicyUnreadable
             | Self::Down
@@ -58,6 +61,7 @@ impl Safety {
             Self::NoLockout
             | Self::Safe { .. }
             | Self::Shadow
+            | Self::Bypass
             | Self::PolicyUnreadable
             | Self::Down
             | Self::Pending
@@ -84,7 +88,7 @@ impl Safety {
             Self::NoLockout => "NoLockout",
             Self::Safe { .. } => "Safe",
             Self::ThresholdTooLow { .. } => "ThresholdTooLow",
-            Self::Shadow => "Shadow",
+            Self::Shadow | Self::Bypass => "Shadow",
             Self::Unprotected { .. } => "Unprotected",
             Self::PolicyUnreadable => "PolicyUnreadable",
             Self::Down => "Down",
@@ -127,6 +131,10 @@ impl fmt::Display for Safety {
                 "in shadow mode every bind reaches the directory, so an old password locks an account just as it \
                  would without bindproxy; set cache.mode: Enforce once the report shows that no correct password \
                  would be rejected",
+            ),
+            Self::Bypass => f.write_str(
+                "during the bypass every bind reaches the directory, so an old password locks an account just as it \
+                 would without bindproxy; to end it early, run `bindproxy bypass --end`",
             ),
             Self::Unprotected { gap } => {
                 let fix = gap.fix_if_observed().unwrap_or("`bindproxy check --connect` shows how to fix this");

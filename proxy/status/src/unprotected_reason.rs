@@ -27,6 +27,10 @@ pub enum UnprotectedReason {
     UnrecognizedRejection,
     #[error("a cluster member has a different hashing key, so it shares no failures")]
     DifferentKey,
+    #[error("the cluster members differ in softLockout, so guesses at one of them can lock an account")]
+    DifferentSoftLockout,
+    #[error("a cluster member runs but cannot connect, so it shares no failures")]
+    SeparatedMember,
     /// Unknown reasons of later versions are read as this one.
     #[error("the state of an account cannot be read")]
     #[serde(other)]
@@ -44,6 +48,7 @@ impl UnprotectedReason {
             ),
             Self::UnrecognizedRejection => Some("`bindproxy status` shows the rule to add to cache.verdicts.rules"),
             Self::DifferentKey => Some("`bindproxy status` names the member; give all members the same cache.keyFile"),
+            Self::DifferentSoftLockout | Self::SeparatedMember => Some("`bindproxy status` names the member"),
             Self::HiddenCounter
             | Self::HiddenPolicy
             | Self::HiddenLock

@@ -156,6 +156,9 @@ impl Peers for Others {
         let members = self.members.iter().map(|(name, manner, member)| MemberReport {
             unlisted: false,
             different_key: false,
+            removed: false,
+            comparison: None,
+            lockout: None,
             name: (*name).to_owned(),
             state: if *manner == Manner::Gone { MemberState::Suspect } else { MemberState::Alive },
             standing: MemberStanding::Joined,
@@ -163,7 +166,13 @@ impl Peers for Others {
             mode: Default::default(),
         });
         let members = members.collect();
-        Some(ClusterReport { name: "mail/corp".to_owned(), node: "corp-0".to_owned(), joined: true, members })
+        Some(ClusterReport {
+            name: "mail/corp".to_owned(),
+            node: "corp-0".to_owned(),
+            joined: true,
+            members,
+            missing: Vec::new(),
+        })
     }
 }
 

@@ -13,15 +13,16 @@ use bindproxy::admin::{AdminState, LAST_ANSWERS, SharedToken, serve};
 use bindproxy::cli::ask::{Verb, run_verb};
 use bindproxy::cli::{AdminArgs, Outcome, Output};
 use bindproxy::clock::Clock;
+use bindproxy::cluster::overview::RemovalError;
 use bindproxy::cluster::peers::Awaited;
 use bindproxy::config::AdminToken;
 use bindproxy::metrics::{BindDecision, BindResult, Metrics};
 use bindproxy::status::{Heartbeat, Status};
 use bindproxy_core::time::ProcessTick;
 use bindproxy_help_desk::api::{
-    CacheReport, CheckFinding, CheckReport, CheckResult, ExplainedEntry, Explanation, FlushReport, FlushRequest,
-    ListenerReport, LockedAccounts, Offender, Offenders, ReloadReport, ReloadRequest, Report, SprayReport,
-    StatusReport, Unresolved, UpstreamReport,
+    CacheReport, ChangeReport, CheckFinding, CheckReport, CheckResult, ExplainedEntry, Explanation, FlushReport,
+    FlushRequest, ListenerReport, LockedAccounts, Offender, Offenders, ReloadReport, ReloadRequest, Report,
+    SprayReport, StatusReport, Unresolved, UpstreamReport,
 };
 use bindproxy_process::http_port::listen;
 use bindproxy_status::{Access, AccessReason, PodCertificate, PodStatus, Safety, UpstreamHealth, UpstreamReason};
@@ -85,6 +86,14 @@ impl AdminApi for BindCache {
             binds: bindproxy::admin::answers::bind_counts::of(&self.metrics),
             cluster: None,
         }
+    }
+
+    fn bypass(&self, _: std::time::Duration, expected: Vec<String>, _: Requester) -> Awaited<'_, ChangeReport> {
+        Box::pin(async { ChangeReport { unreachable: expected, ..ChangeReport::default() } })
+    }
+
+    fn remove_member(&self, _: String, _: bool) -> Awaited<'_, Result<ChangeReport, RemovalError>> {
+        Box::pin(async { Err(RemovalError::NotStatic) })
     }
 
     fn pod_status(&self) -> PodStatus {

@@ -5,16 +5,13 @@
 use bindproxy_client::in_terms_of_spec;
 use bindproxy_status::{UpstreamHealth, UpstreamReason};
 
-use super::judgement::Status;
 use super::member::{self, State};
 use super::situation::{Situation, quoted};
-use crate::reconcile::outcome::ConditionType;
 
 pub(super) fn is_reached(situation: &Situation<'_>) -> bool {
     // A stored status without the field keeps its `Ready`, even if the operator is upgraded during an outage.
-    let was_ready =
-        situation.previous_condition(ConditionType::Ready).is_some_and(|it| it.status == Status::True.as_str());
-    situation.previous.directory_reached.unwrap_or(was_ready) || reports(situation).any(|it| it.up && !it.pending)
+    situation.previous.directory_reached.unwrap_or(situation.was_ready())
+        || reports(situation).any(|it| it.up && !it.pending)
 }
 
 /// Returns the reason why `Ready` has to wait, if it does.

@@ -101,7 +101,7 @@ fn of_pods(situation: &Situation<'_>, peers: peers_connected::Reason) -> Judgeme
         Safety::Safe { .. } => (Status::True, Reason::Safe),
         Safety::NoLockout => (Status::True, Reason::NoLockout),
         Safety::ThresholdTooLow { .. } => (Status::False, Reason::ThresholdTooLow),
-        Safety::Shadow => (Status::False, Reason::Shadow),
+        Safety::Shadow | Safety::Bypass => (Status::False, Reason::Shadow),
         Safety::Unprotected { gap: UnprotectedReason::OtherDomains } => (Status::Unknown, Reason::Unprotected),
         Safety::Unprotected { .. } => (Status::False, Reason::Unprotected),
         Safety::PolicyUnreadable | Safety::Down => (Status::Unknown, Reason::PolicyUnreadable),
@@ -163,6 +163,6 @@ fn severity(safety: Safety) -> (u8, Reverse<u32>) {
         }
         Safety::Unprotected { .. } => (4, Reverse(0)),
         Safety::ThresholdTooLow { .. } => (5, Reverse(0)),
-        Safety::Shadow => (6, Reverse(0)),
+        Safety::Shadow | Safety::Bypass => (6, Reverse(0)),
     }
 }

@@ -65,8 +65,7 @@ pub fn status(
     let relays_healthy = relays_healthy::judge(&situation);
     let account_state_readable = account_state_readable::judge(&situation);
     let lockout_safe = lockout_safe::judge(&situation, peers_connected.reason);
-    let was_ready =
-        situation.previous_condition(ConditionType::Ready).is_some_and(|before| before.status == Status::True.as_str());
+    let was_ready = situation.was_ready();
     let not_reached = first_contact::obstacle(&situation);
     let ready = ready::judge(spec, &accepted, &available, &config_applied, &peers_connected, not_reached, was_ready);
 

@@ -5,7 +5,7 @@ use k8s_openapi::api::apps::v1::{StatefulSetSpec, StatefulSetStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
 
-use super::judgement::{Judgement, clipped};
+use super::judgement::{Judgement, Status, clipped};
 use crate::crd::{BindProxySpec, BindProxyStatus, Mode};
 use crate::reconcile::build::is_current;
 use crate::reconcile::observation::{Observation, PodAnswer, PodObservation, Workload};
@@ -198,6 +198,10 @@ impl<'a> Situation<'a> {
     /// Returns the previous state of a condition.
     pub(super) fn previous_condition(&self, condition: ConditionType) -> Option<&'a Condition> {
         self.previous.conditions.iter().find(|one| one.type_ == condition.as_str())
+    }
+
+    pub(super) fn was_ready(&self) -> bool {
+        self.previous_condition(ConditionType::Ready).is_some_and(|before| before.status == Status::True.as_str())
     }
 }
 

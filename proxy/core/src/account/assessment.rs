@@ -55,6 +55,16 @@ pub fn assess(options: &Options<'_>, survey: Survey<'_>, observed: Observed) -> 
     }
 }
 
+/// Returns the verdict for the whole cluster. `weakest` is that of the weakest other member, if it is not safe.
+pub fn of_cluster(own: Safety, weakest: Option<Safety>, is_bypassed: bool) -> Safety {
+    match own {
+        Safety::NoLockout => own,
+        _ if is_bypassed => Safety::Bypass,
+        Safety::Safe { .. } | Safety::Unprotected { gap: UnprotectedReason::OtherDomains } => weakest.unwrap_or(own),
+        _ => own,
+    }
+}
+
 fn of_server(options: &Options<'_>, directory: Option<&Directory>, observed: Observed) -> Safety {
     let Observed { too_many_logins, invisible_accounts, unrecognized_rejection, different_key } = observed;
     let unprotected = |gap| Safety::Unprotected { gap };
@@ -108,7 +118,9 @@ pub fn worst_gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> O
         | UnprotectedReason::TooManyLogins
         | UnprotectedReason::InvisibleAccounts
         | UnprotectedReason::UnrecognizedRejection
-        | UnprotectedReason::DifferentKey => Some(0),
+        | UnprotectedReason::DifferentKey
+        | UnprotectedReason::DifferentSoftLockout
+        | UnprotectedReason::SeparatedMember => Some(0),
         UnprotectedReason::HiddenPolicy => Some(1),
         // It says nothing about the accounts of this directory.
         UnprotectedReason::OtherDomains => None,

@@ -1,6 +1,8 @@
 //! The part of the status that is about the cluster.
 
-use bindproxy_status::MemberState;
+use std::fmt;
+
+use bindproxy_status::{MemberState, Safety};
 use serde::{Deserialize, Serialize};
 
 use super::mode::Mode;
@@ -16,6 +18,84 @@ pub struct ClusterReport {
     /// False while it still copies what the others know.
     pub joined: bool,
     pub members: Vec<MemberReport>,
+    /// The listed and remembered members that are unreachable, with static discovery.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<MissingMember>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct MissingMember {
+    /// Its node name, or its entry in `cluster.discovery.static` if it was never reached.
+    pub name: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
+    pub reason: MissingReason,
+}
+
+/// The most telling reason comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum MissingReason {
+    Rejected,
+    Incompatible,
+    Unresolved,
+    Unreachable,
+    /// No attempt to reach it has ended yet.
+    #[serde(other)]
+    Unknown,
+}
+
+impl MissingReason {
+    /// Returns true if a process answers at the member's address, so that it may serve clients on its own.
+    pub fn is_running(self) -> bool {
+        matches!(self, Self::Rejected | Self::Incompatible)
+    }
+}
+
+impl fmt::Display for MissingReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Rejected => {
+                "it answers, but has another cluster certificate or cluster.name; copy the current files with \
+                 `bindproxy cluster join --update`"
+            }
+            Self::Incompatible => "it runs a release that this one cannot talk to",
+            Self::Unresolved => "its name does not resolve",
+            Self::Unreachable => "it is stopped, or its cluster port is blocked",
+            Self::Unknown => "it has not answered yet",
+        })
+    }
+}
+
+/// The options in which another member differs from the one that answers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Comparison {
+    /// These should be the same on all members.
+    pub settings: Vec<String>,
+    /// These may differ, as they do while a step of a rotation is distributed.
+    pub rotation: Vec<String>,
+}
+
+/// The result of a change that applies to all members.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ChangeReport {
+    /// What has changed, as a sentence.
+    pub message: String,
+    /// Node names of the members that have applied it, the queried one first.
+    pub acknowledged: Vec<String>,
+    /// Node names of the members that did not answer.
+    pub unreachable: Vec<String>,
+    /// Node names of the members whose release does not know the change.
+    pub too_old: Vec<String>,
+}
+
+impl ChangeReport {
+    pub fn is_complete(&self) -> bool {
+        self.unreachable.is_empty() && self.too_old.is_empty()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +116,15 @@ pub struct MemberReport {
     /// True if it has no hashing key in common with this member, so that they share no failures.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub different_key: bool,
+    /// True if it is connected although `cluster remove` has removed it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub removed: bool,
+    /// Absent if it runs another release or has not answered yet, and among the pods of the operator.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comparison: Option<Comparison>,
+    /// Its own verdict, if it has told it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lockout: Option<Safety>,
 }
 
 /// The stage of a member's run.

@@ -19,7 +19,9 @@ mod stop;
 pub use account::{AccountReport, DirectoryReport, HeldBack, Product, Refusals, Remedy, ServerFacts};
 pub use bindproxy_core::account::people::Person;
 pub use check::{CheckFinding, CheckReport, CheckResult};
-pub use cluster::{ClusterReport, MemberReport, MemberStanding};
+pub use cluster::{
+    ChangeReport, ClusterReport, Comparison, MemberReport, MemberStanding, MissingMember, MissingReason,
+};
 pub use elsewhere::{Elsewhere, Place};
 pub use explain::{
     ExplainedEntry, Explanation, Finding, LockedAccount, LockedAccounts, NodeEntry, NodeExplanation, People,

@@ -13,6 +13,8 @@ pub enum Mode {
     Shadow,
     /// Some listeners are in shadow mode, and others are not.
     Mixed,
+    /// `bindproxy bypass` overrides the configuration.
+    Bypass,
     /// The process did not answer, or its release does not tell its mode.
     #[default]
     #[serde(other)]
@@ -25,6 +27,7 @@ impl fmt::Display for Mode {
             Self::Enforce => "Enforce",
             Self::Shadow => "Shadow",
             Self::Mixed => "mixed",
+            Self::Bypass => "Bypass",
             Self::Unknown => "unknown",
         })
     }
@@ -62,7 +65,7 @@ impl fmt::Display for ModeReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.mode {
             Mode::Mixed => write!(f, "Shadow only at {}", self.shadow_listeners.join(" and ")),
-            Mode::Enforce | Mode::Shadow | Mode::Unknown => self.mode.fmt(f),
+            Mode::Enforce | Mode::Shadow | Mode::Bypass | Mode::Unknown => self.mode.fmt(f),
         }
     }
 }

@@ -32,7 +32,7 @@ pub fn flush(report: &FlushReport) -> String {
         writeln!(
             text,
             "\nNot flushed yet: {missing}. These members apply the flush as soon as they reconnect to another \
-             member, and start with an empty cache after a restart. Until then, they may still reject cached \
+             member. Until then, they may still reject cached \
              passwords and block sources."
         )
     } else {

@@ -6,6 +6,7 @@ use bindproxy_terminal::{lines, safe};
 
 use crate::api::ReloadReport;
 
+mod change;
 mod check;
 mod explanation;
 mod flush;
@@ -17,6 +18,7 @@ mod search;
 mod sprays;
 mod status;
 
+pub use change::change;
 pub use check::check;
 pub use explanation::explanation;
 pub use flush::flush;
@@ -242,12 +244,16 @@ mod tests {
             }],
             binds: Default::default(),
             cluster: Some(ClusterReport {
+                missing: Vec::new(),
                 name: evil.to_owned(),
                 node: evil.to_owned(),
                 joined: true,
                 members: vec![MemberReport {
                     unlisted: false,
                     different_key: false,
+                    removed: false,
+                    comparison: None,
+                    lockout: None,
                     name: evil.to_owned(),
                     state: MemberState::Unknown,
                     standing: MemberStanding::Joining,

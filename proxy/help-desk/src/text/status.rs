@@ -158,7 +158,7 @@ fn cluster(report: &ClusterReport) -> String {
     let joined = if report.joined { "joined" } else { "still joining" };
     let mut text =
         facts(&[("cluster", safe(&report.name)), ("this member", format!("{}, {joined}", safe(&report.node)))]);
-    if report.members.is_empty() {
+    if report.members.is_empty() && report.missing.is_empty() {
         text.push_str("There is no other member.\n");
         return text;
     }
@@ -174,9 +174,10 @@ fn cluster(report: &ClusterReport) -> String {
         MemberStanding::Leaving => "leaving",
         MemberStanding::Unknown => "?",
     };
-    let rows: Vec<_> = report
+    let mut rows: Vec<_> = report
         .members
         .iter()
+        .filter(|member| report.missing.iter().all(|missing| missing.name != member.name))
         .map(|member| {
             [
                 safe(&member.name),
@@ -187,6 +188,7 @@ fn cluster(report: &ClusterReport) -> String {
             ]
         })
         .collect();
+    rows.extend(report.missing.iter().map(|member| [&safe(&member.name), "missing", "-", "-", "-"].map(str::to_owned)));
     let unlisted: Vec<String> = report.members.iter().filter(|it| it.unlisted).map(|it| safe(&it.name)).collect();
     if !unlisted.is_empty() {
         text.push_str(&format!(

@@ -79,13 +79,16 @@ impl Api {
         };
         self.note_flush(who.map(|who| names.first().cloned().unwrap_or(who.name)), by);
         let own = FlushShortReply { known: !flushed.effects.is_empty(), removed: flushed.removed as u64 };
-        let (Answers { views, missing }, blocks) = match query {
+        let (Answers { views, mut missing }, blocks) = match query {
             None => tokio::join!(self.await_members(own), self.blocks_after_flush(blocks_before, began)),
             Some(query) => {
                 let gathered = self.peers.gather(Some(query::encoded(&query)), PEER_FLUSH_TIMEOUT).await;
                 (Answers::of(gathered, &self.node_name, own), self.blocks_after_flush(blocks_before, began).await)
             }
         };
+        missing.extend(self.absent_members().into_iter().filter(|name| views.iter().all(|(node, _)| node != name)));
+        missing.sort();
+        missing.dedup();
         if !missing.is_empty() {
             tracing::warn!(?missing, "not every member acknowledged a flush");
         }

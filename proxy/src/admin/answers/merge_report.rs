@@ -47,7 +47,7 @@ impl View {
         Self {
             since: gate.counted_since(),
             days: gate.days(first),
-            extent: gate.cluster().map(|_| gate.extent()),
+            extent: gate.cluster().map(|_| gate.extent_of_counts()),
             events: latest.into_iter().map(|RecordedEvent { event, name, at }| (event, Hex(name.0), at)).collect(),
             packed_events: PackedEvents::default(),
             event_counts: Some(counts),

@@ -7,19 +7,21 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use bindproxy_core::store::{FlushScope, Flushed, NameKey, NameQuery, ShortHash};
 use bindproxy_help_desk::api::{
-    AccountRecords, CacheReport, CheckReport, Explanation, FlushReport, FlushRequest, ListenerReport, LockedAccounts,
-    Offender, Offenders, Report, SprayReport, StatusReport, Unresolved,
+    AccountRecords, CacheReport, ChangeReport, CheckReport, Explanation, FlushReport, FlushRequest, ListenerReport,
+    LockedAccounts, Offender, Offenders, Report, SprayReport, StatusReport, Unresolved,
 };
 use bindproxy_help_desk::words::rfc3339;
-use bindproxy_status::{PodCertificate, PodCluster, PodMember, PodStatus, Safety};
+use bindproxy_status::{PodCertificate, PodCluster, PodMember, PodStatus};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
 use crate::admin::api::{AdminApi, Requester};
 use crate::admin::connectivity::{check_connectivity, sick_servers};
+use crate::cluster::overview::{self, RemovalError};
 use crate::cluster::peers::{Awaited, Gathered, Peers};
 use crate::cluster::roster;
 use crate::config::SearchRule;
+use crate::metrics::cluster::MemberProblem;
 use crate::readiness::{Admission, Reach};
 use crate::relay::Relays;
 use crate::upstream::removed_servers;
@@ -35,6 +37,7 @@ mod flush;
 mod flushed_blocks;
 mod full_tables;
 mod hints;
+mod members;
 mod merge_explain;
 mod merge_offenders;
 mod merge_report;
@@ -58,6 +61,7 @@ mod upstreams;
 
 use directory_lookup::DirectoryLookup;
 pub use flush::Flush;
+pub use members::BypassCommand;
 pub(crate) use owners::MAX_LOOKUPS_PER_REQUEST;
 use owners::Owners;
 use query::{ErrorReply, FlushShortReply, Query, QueryError};
@@ -75,6 +79,7 @@ pub struct Api {
     node_name: String,
     owners: Owners,
     flushes: Mutex<VecDeque<Flush>>,
+    bypasses: Mutex<VecDeque<BypassCommand>>,
 }
 
 impl Api {
@@ -97,6 +102,7 @@ impl Api {
             node_name,
             owners: Owners::default(),
             flushes: Mutex::default(),
+            bypasses: Mutex::default(),
         }
     }
 
@@ -125,6 +131,10 @@ impl Api {
         &self.node_name
     }
 
+    fn is_bypassed(&self) -> bool {
+        self.shared.bypass.is_active(self.shared.clock.now())
+    }
+
     fn directory_lookup(&self) -> DirectoryLookup {
         DirectoryLookup {
             dialer: self.shared.dialer.clone(),
@@ -140,7 +150,8 @@ impl Api {
         let settings = self.settings.load_full();
         for device in devices {
             hints::describe(device, &settings.applications, &settings.config.sources);
-            device.is_in_shadow = next_bind::shadow_listeners(&settings.config).any(|name| name == device.listener);
+            device.is_in_shadow =
+                self.is_bypassed() || next_bind::shadow_listeners(&settings.config).any(|name| name == device.listener);
         }
     }
 }
@@ -216,7 +227,8 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
             let Flushed { removed, effects } = flush::here(shared, FlushScope::Short(short(text)?.0));
             query::encoded(&FlushShortReply { known: !effects.is_empty(), removed: removed as u64 })
         }
-        Query::Mode => query::encoded(&shared.status.mode()),
+        Query::Mode => query::encoded(&modes::active(shared)),
+        Query::Profile { bypass, members } => query::encoded(&members::reply(shared, bypass, members)),
         Query::Reach => query::encoded(&shared.status.readiness().reach()),
         Query::LastCheck => {
             let age = shared.status.last_check().map(|at| shared.clock.now().since(at));
@@ -236,10 +248,11 @@ impl AdminApi for Api {
         let stats = self.shared.gate.cache().stats();
         let config = self.shared.status.config();
         let targets = &settings.targets;
-        let circumstances = self.shared.circumstances();
-        let mut warnings = upstreams::warnings(&settings, self.shared.clock);
+        let cluster = self.cluster_report();
+        let mut warnings = Vec::from_iter(self.bypass_notice());
+        warnings.extend(upstreams::warnings(&settings, self.shared.clock));
         warnings.extend(self.shared.gate.cluster().and_then(|cluster| roster::key_warning(&cluster.peers())));
-        let healths = targets.upstreams().iter().map(|upstream| upstreams::health(targets, upstream, circumstances));
+        warnings.extend(cluster.iter().flat_map(overview::warnings));
         warnings.extend(removed_servers::warnings(&self.shared.dialer.routes));
         warnings.extend(super::own_certificates::expired(&settings, self.shared.clock));
         warnings.extend(super::audit_warning::audit_warning(&settings.config, &self.shared.status));
@@ -255,7 +268,7 @@ impl AdminApi for Api {
             uptime_seconds: self.shared.status.uptime(self.shared.clock.now()).as_secs(),
             ready: self.shared.status.ready(),
             draining: self.shared.status.is_draining(),
-            mode: self.shared.status.mode().mode,
+            mode: modes::active(&self.shared).mode,
             state_file: self.shared.status.state_file(),
             cache: CacheReport {
                 entries: stats.live as u64,
@@ -278,9 +291,9 @@ impl AdminApi for Api {
             soft_lockout_limits: soft_lockout::limits(&settings.targets, self.shared.gate.cluster().map(AsRef::as_ref)),
             warnings,
             notes: upstreams::notes(targets),
-            lockout: Safety::worst(healths.filter_map(|health| health.lockout)),
+            lockout: self.verdict(self.shared.circumstances()),
             binds: bind_counts::of(&self.shared.metrics),
-            cluster: self.peers.report(),
+            cluster,
         }
     }
 
@@ -352,6 +365,14 @@ impl AdminApi for Api {
         Box::pin(self.flush_all(request, by))
     }
 
+    fn bypass(&self, length: Duration, expected: Vec<String>, by: Requester) -> Awaited<'_, ChangeReport> {
+        Box::pin(self.bypass_all(BypassCommand { length, by }, expected))
+    }
+
+    fn remove_member(&self, name: String, is_removed: bool) -> Awaited<'_, Result<ChangeReport, RemovalError>> {
+        Box::pin(async move { self.remove_from_all(&name, is_removed).await })
+    }
+
     fn check(&self) -> Awaited<'_, CheckReport> {
         Box::pin(async {
             let settings = self.settings.load_full();
@@ -379,6 +400,17 @@ impl AdminApi for Api {
         self.shared.metrics.cache().record_fill.set(self.shared.gate.cache().record_fill().ratio());
         let sprayed = self.shared.gate.sprays().with(|tables| tables.sprayed(self.shared.clock.now()).count());
         self.shared.metrics.spraying.passwords.set(i64::try_from(sprayed.unwrap_or(0)).unwrap_or(i64::MAX));
+        let remaining = self.shared.bypass.remaining(self.shared.clock.now());
+        self.shared.metrics.bypass_remaining(remaining.as_millis().div_ceil(1000) as i64);
+        let report = self.cluster_report();
+        let missing = report.iter().flat_map(|it| &it.missing).map(|member| (&*member.name, MemberProblem::Missing));
+        let others = report.iter().flat_map(|it| &it.members).filter_map(|member| {
+            let differs = member.comparison.as_ref().is_some_and(|it| !it.settings.is_empty());
+            let problem =
+                member.removed.then_some(MemberProblem::Removed).or(differs.then_some(MemberProblem::Different));
+            Some((&*member.name, problem?))
+        });
+        self.shared.metrics.cluster().set_member_problems(missing.chain(others));
         let targets = &self.settings.load().targets;
         for upstream in targets.upstreams() {
             upstreams::set_gauges(&self.shared, targets, upstream);

@@ -137,7 +137,8 @@ impl Api {
         has_no_account: bool,
     ) -> NextBind {
         if !self.is_enforcing() {
-            let description = "shadow mode forwards every password to the directory".to_owned();
+            let cause = if self.is_bypassed() { "the bypass" } else { "shadow mode" };
+            let description = format!("{cause} forwards every password to the directory");
             return NextBind { description, is_unrestricted: false };
         }
         let config = &self.settings.load().config;
@@ -164,7 +165,8 @@ impl Api {
 
     pub(super) fn is_enforcing(&self) -> bool {
         let config = &self.settings.load().config;
-        config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Enforce))
+        !self.is_bypassed()
+            && config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Enforce))
     }
 
     fn refuses_sprays(&self, last_login: Option<Duration>) -> bool {

@@ -10,6 +10,9 @@ use bindproxy_core::stats::days::Day;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::bypass::BypassOrder;
+use crate::cluster::overview::KnownMembers;
+
 /// The longest query that this member accepts.
 pub(super) const MAX_ACCEPTED_QUERY_BYTES: usize = 16 * 1024;
 /// The longest reply that this member accepts. Leaves room for additions by later versions.
@@ -56,6 +59,8 @@ pub(super) enum Query {
     Stopped { extra_guesses: u32 },
     /// Tell how many milliseconds ago a health check last succeeded. Releases up to 0.7.0 do not know it.
     LastCheck,
+    /// Follow this bypass and these changes of the members, and tell about yourself.
+    Profile { bypass: BypassOrder, members: KnownMembers },
     /// A query of a later version.
     #[serde(other)]
     Unknown,

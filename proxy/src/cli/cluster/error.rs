@@ -1,4 +1,4 @@
-//! The reasons for which `cluster invite` and `cluster join` fail.
+//! The reasons for which the commands of `cluster` fail.
 
 use crate::cli::Outcome;
 use crate::cli::init::error::InitError;

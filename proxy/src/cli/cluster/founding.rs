@@ -141,20 +141,27 @@ impl Additions {
 }
 
 fn new_files(additions: &Additions) -> Result<Vec<NewFile>, ClusterError> {
-    let now_unix = Clock::start().unix_seconds();
-    let Issued { authority, fingerprint: _, leaf: member } =
-        bindproxy_certificates::cluster(&peer_uri(CLUSTER_NAME), now_unix)
-            .map_err(|error| ClusterError::Failed(error.to_string()))?;
+    let Issued { authority, fingerprint: _, leaf: member } = new_certificate(CLUSTER_NAME)?;
     let mut files = vec![
         NewFile::new(CA_FILE, authority.as_bytes(), Secrecy::Public),
         NewFile::new(CERTIFICATE_FILE, member.certificate.as_bytes(), Secrecy::Public),
         NewFile::new(KEY_FILE, member.key.as_bytes(), Secrecy::Secret),
     ];
     if additions.needs_hash_key {
-        let key = Zeroizing::new(rand::rng().random::<[u8; 32]>());
-        files.push(NewFile::new(HASH_KEY_FILE, format!("{}\n", STANDARD.encode(*key)).as_bytes(), Secrecy::Secret));
+        files.push(NewFile::new(HASH_KEY_FILE, new_hash_key().as_bytes(), Secrecy::Secret));
     }
     Ok(files)
+}
+
+pub(super) fn new_certificate(cluster: &str) -> Result<Issued, ClusterError> {
+    bindproxy_certificates::cluster(&peer_uri(cluster), Clock::start().unix_seconds())
+        .map_err(|error| ClusterError::Failed(error.to_string()))
+}
+
+/// Returns the contents of a key file.
+pub(super) fn new_hash_key() -> Zeroizing<String> {
+    let key = Zeroizing::new(rand::rng().random::<[u8; 32]>());
+    Zeroizing::new(format!("{}\n", STANDARD.encode(*key)))
 }
 
 /// Never reuses the files either: the user may have removed the section in order to replace a key that has leaked.
@@ -175,7 +182,7 @@ fn reject_existing(site: &Site, paths: &[PathBuf], additions: &Additions) -> Res
 }
 
 /// Returns the owner of the new files.
-fn create(site: &Site, files: &[NewFile]) -> Result<Owner, ClusterError> {
+pub(super) fn create(site: &Site, files: &[NewFile]) -> Result<Owner, ClusterError> {
     let failed = |path: &Path, error: io::Error| {
         ClusterError::Failed(format!("{} cannot be written: {error}; run this command as root", path.display()))
     };

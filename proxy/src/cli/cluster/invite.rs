@@ -11,11 +11,15 @@ use super::addresses::{self, DEFAULT_PORT};
 use super::arguments::InviteArgs;
 use super::destination::Destination;
 use super::error::ClusterError;
-use super::invitation::{Invitation, Manifest};
+use super::file_changes::FileChanges;
+use super::invitation::{Invitation, Manifest, checksums};
+use super::revisions::Revisions;
 use super::site::Site;
-use super::{archive, founding, own_entry, portable};
+use super::{archive, founding, own_entry, portable, records};
 use crate::cli::Outcome;
+use crate::cli::init::output::Output;
 use crate::cli::init::quote;
+use crate::cluster::overview::SavedMembers;
 use crate::config::{Cluster, HostPort};
 
 pub(super) async fn invite(arguments: &InviteArgs, err: &mut impl Write) -> Result<Outcome, ClusterError> {
@@ -24,7 +28,16 @@ pub(super) async fn invite(arguments: &InviteArgs, err: &mut impl Write) -> Resu
     let destination = Destination::open(arguments.output.as_deref())?;
     let mut site = Site::read(&arguments.files)?;
     let (own, invited) = members(arguments, site.config.cluster.as_ref()).await?;
+    let resolves = !addresses::resolve(&invited.host).await.is_empty();
     if site.config.cluster.is_none() {
+        // The running proxy would reject every reload because of a section that nobody wants.
+        if !resolves {
+            return Err(ClusterError::Input(format!(
+                "{} does not resolve on this host; check its spelling and your DNS, or use its IP address. Nothing was \
+                 changed.",
+                invited.host
+            )));
+        }
         tell(&founding::found(&mut site, &own, &invited).await?);
     } else if arguments.advertise.is_some() && !own_entry::is_listed(&site, &own) {
         tell(&own_entry::correct(&mut site, &own, &invited).await?);
@@ -32,14 +45,30 @@ pub(super) async fn invite(arguments: &InviteArgs, err: &mut impl Write) -> Resu
     if let Some(warning) = own_entry::doubt(&site, &own, arguments.advertise.is_none()).await {
         tell(&warning);
     }
-    if addresses::resolve(&invited.host).await.is_empty() {
+    if !resolves {
         tell(&format!("warning: {} does not resolve on this host; check its spelling and your DNS", invited.host));
     }
     let portable::Portable { files, notes } = portable::collect(&site, &invited)?;
     notes.iter().for_each(|note| tell(note));
     let inviter_is_member = site.config.cluster.as_ref().is_some_and(|cluster| addresses::is_in_use(cluster.address));
-    let manifest =
-        Manifest { version: Manifest::VERSION, host: invited.host.clone(), inviter: own.host, inviter_is_member };
+    let output = Output::on_host(&site.folder).ok();
+    let record = output.as_ref().and_then(records::read_revisions);
+    let revisions = Revisions::after_sending(record, &portable::contents(&files)?.1);
+    let mut changes = FileChanges::default();
+    if let Some(Err(error)) = output.map(|output| changes.put(&output, &records::of_revisions(&revisions))) {
+        tell(&format!("warning: {error}; the next `join --update` may need --overwrite"));
+    }
+    changes.keep();
+    let saved = SavedMembers::path(&site.config).zip(site.config.cluster.as_ref());
+    let manifest = Manifest {
+        version: Manifest::VERSION,
+        host: invited.host.clone(),
+        inviter: own.host,
+        inviter_is_member,
+        checksums: checksums(&files),
+        revisions: Some(revisions),
+        members: saved.and_then(|(path, cluster)| SavedMembers::read(&path, cluster)),
+    };
     if let Some(file) = destination.write(&archive::pack(&Invitation { manifest, files })?)? {
         let file = quote::shell_path(&file);
         tell(&format!("Wrote {file}, which contains secrets. Copy it to {}, and run there:", invited.host));

@@ -9,7 +9,7 @@ use crate::cli::init::quote;
 use crate::config::Config;
 
 pub(super) fn text(manifest: &Manifest, config: &Config, output: &Output, report: &CheckReport) -> String {
-    let Manifest { version: _, host, inviter, inviter_is_member } = manifest;
+    let Manifest { host, inviter, inviter_is_member, .. } = manifest;
     let port = config.cluster.as_ref().map_or(DEFAULT_PORT, |cluster| cluster.address.port());
     let option = format!(" --config {}", quote::shell_path(&output.path(CONFIGURATION_FILE)));
     let (option, start, restart) = match output.layout {

@@ -8,9 +8,11 @@ use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 
 use super::error::ClusterError;
+use super::revisions::{self, Hashes, REVISIONS_FILE};
 use super::site::Site;
 use super::{addresses, archive, encoding, yaml_edit};
 use crate::cli::init::output::{CONFIGURATION_FILE, NewFile, Secrecy};
+use crate::cluster::overview::INVITED_MEMBERS_FILE;
 use crate::config::{self, Config, FilePurpose, HostPort, Overrides, read, read_bounded, text_file, visit_files};
 
 /// Stands for the folder on the new host.
@@ -56,6 +58,14 @@ pub(super) fn parse(contents: &[u8], folder: &Path) -> Result<Config, config::Pr
     Ok(config::check(&layers, &Overrides::default(), |_, _| ())?.config)
 }
 
+/// Returns the configuration and the hashes of an invitation's files, or of the same files on a host.
+pub(super) fn contents(files: &[NewFile]) -> Result<(Config, Hashes), ClusterError> {
+    let (main, others) = files.split_last().ok_or_else(|| ClusterError::Failed("there is no file".to_owned()))?;
+    let config = parse(&main.contents, Path::new(ANY_FOLDER)).map_err(|it| ClusterError::Input(it.to_string()))?;
+    let hashes = revisions::hashes(&config, others);
+    Ok((config, hashes))
+}
+
 fn is_certificate(contents: &[u8]) -> bool {
     let text = text_file::ascii(contents);
     text.contains("BEGIN CERTIFICATE") && !text.contains("PRIVATE KEY")
@@ -67,7 +77,9 @@ fn secrecy_of(path: &Path) -> Secrecy {
 
 /// Returns the name in the invitation of each file that the proxy reads. A file in the site's folder keeps its name.
 fn names(site: &Site) -> BTreeMap<PathBuf, String> {
-    let mut taken = vec![PathBuf::from(CONFIGURATION_FILE), PathBuf::from(archive::MANIFEST_FILE)];
+    let mut taken = Vec::from(
+        [CONFIGURATION_FILE, archive::MANIFEST_FILE, REVISIONS_FILE, INVITED_MEMBERS_FILE].map(PathBuf::from),
+    );
     visit_files(&mut site.config.clone(), |_, purpose, path| {
         if purpose != FilePurpose::Contents {
             taken.extend(name_within(&site.folder, path).map(PathBuf::from));

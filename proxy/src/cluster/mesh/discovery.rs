@@ -49,6 +49,15 @@ impl PeerSource {
             Err(_) => Self::Host(host.to_owned(), port),
         }
     }
+
+    /// Returns it as an entry of `cluster.discovery.static`.
+    pub fn entry(&self) -> Option<String> {
+        match self {
+            Self::Address(address) => Some(address.to_string()),
+            Self::Host(host, port) => Some(format!("{host}:{port}")),
+            Self::Service(_) | Self::AnyMember(..) => None,
+        }
+    }
 }
 
 /// Looks up addresses until the task is dropped.
@@ -58,8 +67,11 @@ pub(in crate::cluster) async fn run(mesh: Rc<Mesh>, places: Vec<PeerSource>) {
     let started = mesh.process_now();
     loop {
         sources.ask(&mesh, &resolver, &places).await;
-        if let Some(found) = sources.addresses() {
+        let mut remembered = mesh.process.overview.remembered_addresses();
+        if let Some(mut found) = sources.addresses().or_else(|| (!remembered.is_empty()).then(BTreeSet::new)) {
+            remembered.retain(|address| found.insert(*address));
             mesh.plan.borrow_mut().set_services(sources.services());
+            mesh.plan.borrow_mut().set_remembered(remembered);
             mesh.discovered(&found);
         }
         let is_first = mesh.is_joining() || mesh.process_now().since(started) < STARTUP_DURATION;
@@ -103,7 +115,14 @@ struct Sources {
 
 impl Sources {
     async fn ask(&mut self, mesh: &Mesh, resolver: &Resolver, places: &[PeerSource]) {
+        let overview = &mesh.process.overview;
         for place in places {
+            let entry = place.entry().unwrap_or_default();
+            // The name of a removed member may no longer resolve, and a starting member must not wait for it.
+            if overview.is_obsolete(&entry) {
+                self.answers.insert(place.clone(), BTreeSet::new());
+                continue;
+            }
             match addresses(resolver, place).await {
                 Ok(found) => {
                     self.last_logged.remove(place);
@@ -112,6 +131,7 @@ impl Sources {
                 // The previous answer stays valid, so that a short outage of a name server does not end the cluster.
                 Err(error) => self.log_failure(mesh, place, &error),
             }
+            overview.note_addresses(&entry, self.answers.get(place).cloned().unwrap_or_default());
         }
     }
 
@@ -214,6 +234,7 @@ async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) {
             mesh.plan.borrow_mut().failed(address, failure, mesh.process_now(), &mut rand::rng());
         }
     }
+    mesh.publish_report();
     // The attempt may have shown that there are fewer other members than expected.
     mesh.count_others();
     mesh.plan_changed.notify_one();

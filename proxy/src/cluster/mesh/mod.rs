@@ -7,6 +7,7 @@
 
 pub(super) mod accept;
 mod admission;
+mod answers;
 pub(crate) mod dial_plan;
 pub(super) mod discovery;
 mod greeting;
@@ -42,6 +43,7 @@ use self::link::Link;
 use crate::clock::Clock;
 use crate::cluster::clock::ClusterClock;
 use crate::cluster::handle::{ClusterHandle, GatherReply, Input};
+use crate::cluster::overview::Overview;
 use crate::cluster::roster::Peer;
 use crate::cluster::waiter::Waiter;
 use crate::metrics::{ClusterMetrics, Metrics};
@@ -56,6 +58,7 @@ pub struct Process {
     pub clock: Clock,
     pub time: Arc<ClusterClock>,
     pub metrics: Arc<Metrics>,
+    pub overview: Arc<Overview>,
     pub host: Box<dyn Host>,
 }
 

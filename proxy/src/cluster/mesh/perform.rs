@@ -10,7 +10,7 @@ use bindproxy_core::cluster::wire;
 use bindproxy_core::time::Tick;
 
 use super::outbox::{Frame, Pushed};
-use super::{Mesh, link};
+use super::{Mesh, answers, link};
 use crate::cluster::handle::GatherReply;
 use crate::cluster::waiter::ReleaseSender;
 use crate::cluster::{report, roster};
@@ -124,7 +124,9 @@ impl Mesh {
     }
 
     pub(super) fn publish_report(&self) {
-        self.handle.set_report(report::of(&self.node.borrow(), &self.plan.borrow().unlisted()));
+        let (node, plan) = (self.node.borrow(), self.plan.borrow());
+        self.handle.set_report(report::of(&node, &plan.unlisted()));
+        self.process.overview.note_answers(|own_name| answers::of(&node, &plan, own_name));
     }
 
     /// Publishes the state of the members in the metrics and the admin API.

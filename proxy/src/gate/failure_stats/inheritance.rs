@@ -1,4 +1,4 @@
-//! Lets the statistics outlive the process: at another member, or in the state file of a single proxy.
+//! Lets the statistics outlive the process: at another member, or in the state file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -36,7 +36,7 @@ pub enum Parcel {
 }
 
 /// The statistics that have no names.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct DailyCounts {
     days: Vec<(Day, Counts)>,
@@ -44,7 +44,7 @@ pub struct DailyCounts {
     missed_lockouts_until: Option<Tick>,
 }
 
-/// What a single proxy keeps in its state file.
+/// What a proxy keeps in its state file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SavedCounts {
@@ -55,6 +55,9 @@ pub struct SavedCounts {
     /// The time of the write if no listener was in shadow mode. Releases up to 0.6.0 do not write it.
     #[serde(default)]
     shadow_since: Date,
+    /// When counts of the cluster were last lost for good.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lost_at: Option<Date>,
 }
 
 /// How far back the statistics reach by this member's knowledge.
@@ -97,6 +100,25 @@ impl Gate {
             gap: continuity.lost_at().map(|at| Age(now.saturating_sub(at))),
             members: continuity.members(),
         }
+    }
+
+    /// Like [`Self::extent`], for the counts, which reach further back than the devices if they come from the state file.
+    pub fn extent_of_counts(&self) -> Extent {
+        let age = |date: Date| Age::of(self.clock.since_1970().saturating_sub(date.since_1970()));
+        let mut extent = self.extent();
+        extent.began = extent.began.max(self.failure_stats.restored_since.lock().map_or(Age(0), age));
+        if let Some(lost_at) = *self.failure_stats.counts_lost_at.lock() {
+            extent.note_gap(age(lost_at));
+        }
+        extent
+    }
+
+    pub fn keep_own_counts(&self, keeps: bool) {
+        self.failure_stats.keeps_counts.store(keeps, Ordering::Relaxed);
+    }
+
+    pub fn note_lost_counts(&self) {
+        *self.failure_stats.counts_lost_at.lock() = Some(Date::of(self.clock.since_1970()));
     }
 
     /// Returns the time since which this process has all its counts, and knows of no gap.
@@ -144,9 +166,13 @@ impl Gate {
     pub fn take_parcels(&self) -> Vec<Parcel> {
         let stats = &self.failure_stats;
         let now = self.time.now();
-        let events = std::mem::replace(&mut *stats.events.lock(), EventLog::new(MAX_EVENTS));
+        let (mut events, mut counts) = (EventLog::new(MAX_EVENTS), DailyCounts::default());
+        if !stats.keeps_counts.load(Ordering::Relaxed) {
+            std::mem::swap(&mut *stats.events.lock(), &mut events);
+            counts = self.daily_counts(events.unlisted());
+        }
         let ages = stats.continuity.lock().ages(self.unix_milliseconds());
-        let mut parcels = vec![Parcel::Counts(self.daily_counts(events.unlisted()), ages)];
+        let mut parcels = vec![Parcel::Counts(counts, ages)];
         stats.continuity.lock().note_loss(self.unix_milliseconds());
         stats.is_handed_over.store(true, Ordering::Relaxed);
         for listed in events.latest(self.first_kept_day()).chunks(EVENTS_PER_PARCEL) {
@@ -197,18 +223,20 @@ impl Gate {
     /// `is_final` says that the proxy has answered its last bind.
     pub fn save_counts(&self, is_final: bool) -> SavedCounts {
         let events = self.failure_stats.events.lock().counts(self.first_kept_day());
-        let now = self.clock.since_1970();
+        let (stats, now) = (&self.failure_stats, self.clock.since_1970());
         SavedCounts {
             counts: self.daily_counts(events),
-            since: self.counted_since(),
+            since: stats.restored_since.lock().unwrap_or(Date::of(Duration::from_millis(stats.started))),
             stopped_at: is_final.then_some(Date::of(now)),
             shadow_since: self.shadow_age().date(now),
+            lost_at: *stats.counts_lost_at.lock(),
         }
     }
 
-    pub fn restore_counts(&self, SavedCounts { counts, since, stopped_at, shadow_since }: SavedCounts) {
+    pub fn restore_counts(&self, SavedCounts { counts, since, stopped_at, shadow_since, lost_at }: SavedCounts) {
         self.add_counts(counts);
         let now = self.clock.since_1970();
+        *self.failure_stats.counts_lost_at.lock() = if stopped_at.is_some() { lost_at } else { Some(Date::of(now)) };
         if stopped_at.is_some_and(|stopped| Date::of(now).since(stopped) <= MAX_PAUSE) {
             self.inherit_shadow_age(Age::of(now.saturating_sub(shadow_since.since_1970())));
             *self.failure_stats.restored_since.lock() = Some(since);

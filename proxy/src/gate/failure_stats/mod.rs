@@ -49,6 +49,11 @@ pub(super) struct FailureStats {
     continuity: Mutex<Continuity>,
     /// The start of the counts that came from the state file, which has no devices.
     restored_since: Mutex<Option<Date>>,
+    /// When counts were last lost for good: in a crash of this member, or with a member that was removed.
+    counts_lost_at: Mutex<Option<Date>>,
+    /// True if the counts stay in the state file when this member leaves. If another member got them too, a restart or a
+    /// restored backup would count them twice.
+    keeps_counts: AtomicBool,
     /// In milliseconds since 1970. `None` while no listener is in shadow mode.
     shadow_began: Mutex<Option<u64>>,
     /// Another member has the statistics now. They stay here only for the last audit events.
@@ -73,6 +78,8 @@ impl FailureStats {
             joint_lockouts: JointLockouts::default(),
             continuity: Mutex::new(Continuity::new(started)),
             restored_since: Mutex::default(),
+            counts_lost_at: Mutex::default(),
+            keeps_counts: AtomicBool::new(false),
             shadow_began: Mutex::new(Some(started)),
             is_handed_over: AtomicBool::new(false),
             started,
@@ -184,7 +191,7 @@ impl Gate {
 
     /// Returns the counts from the day `first` on.
     pub fn days(&self, first: Day) -> Vec<(Day, Counts)> {
-        if self.failure_stats.is_handed_over() {
+        if self.failure_stats.is_handed_over() && !self.failure_stats.keeps_counts.load(Ordering::Relaxed) {
             return Vec::new();
         }
         let mut sum = self.failure_stats.inherited_days.lock().clone();

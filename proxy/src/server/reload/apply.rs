@@ -5,8 +5,9 @@ use std::sync::Arc;
 use bindproxy_help_desk::api::ModeReport;
 
 use super::{ReloadError, Reloader, unix_now};
+use crate::cluster::overview::fingerprints::{ClusterFiles, Fingerprints};
 use crate::cluster::start::key_ids;
-use crate::config::{Loaded, Material};
+use crate::config::{Loaded, Material, read_bounded};
 use crate::server::coordinate_reader;
 use crate::upstream::check::checker;
 use crate::upstream::check::refresh::Change;
@@ -118,6 +119,11 @@ impl Reloader {
 
     pub(super) fn announce_material(&self, loaded: &Loaded) {
         self.admin_token.store(loaded.material.admin_token.clone().map(Arc::new));
+        if let Some(cluster) = &loaded.config.cluster {
+            let [authorities, certificate] =
+                [&cluster.ca_file, &cluster.certificate_file].map(|file| read_bounded(file).unwrap_or_default());
+            self.shared.overview.set_fingerprints(Fingerprints::of(loaded, &ClusterFiles { authorities, certificate }));
+        }
         let mut roles = Vec::new();
         for certificate in &loaded.material.certificates {
             let role = certificate.role.to_string();

@@ -8,7 +8,10 @@ use std::path::{Path, PathBuf};
 const UNUSABLE: &str = "unusable";
 
 /// Replaces the file as a whole, so that a crash or a full disk leaves the previous one.
-pub(super) fn replace<E: From<io::Error>>(path: &Path, fill: impl FnOnce(&File) -> Result<(), E>) -> Result<(), E> {
+pub(in crate::server) fn replace<E: From<io::Error>>(
+    path: &Path,
+    fill: impl FnOnce(&File) -> Result<(), E>,
+) -> Result<(), E> {
     let new = path.with_added_extension("new");
     let write = || {
         let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&new)?;

@@ -55,7 +55,7 @@ impl BindPlan {
     pub(in crate::session) fn of(session: &Session, bind: Option<&BindRequest<'_>>, now: ProcessTick) -> Self {
         let Some(bind) = bind else { return Self::ForwardOpaque(Layer::Possible) };
         if let Some(simple) = SimpleBind::of(bind) {
-            return simple.present(session, now, |presented| Self::look_up(session, presented));
+            return simple.present(session, now, |presented| Self::look_up(session, presented, now));
         }
         match bind.authentication {
             Authentication::Simple([])
@@ -70,7 +70,7 @@ impl BindPlan {
         }
     }
 
-    fn look_up(session: &Session, presented: &Presented<'_>) -> Self {
+    fn look_up(session: &Session, presented: &Presented<'_>, now: ProcessTick) -> Self {
         let (shared, Request { version, name, password: _, secret }) = (&session.worker.shared, presented.request);
         let credential = shared.gate.cache().hasher().credential_with(
             &mut session.worker.name_hashes.borrow_mut(),
@@ -78,10 +78,13 @@ impl BindPlan {
             name,
             secret,
         );
+        // The logins of the status page have no position, and stay protected.
+        let is_bypassed = shared.bypass.is_active(now) && session.listener.position.is_some();
         let protection = session.worker.with_settings(|settings| Protection {
             reread_after: settings.check_accounts_after,
             soft_lockout: settings.config.soft_lockout.clone(),
-            is_shadow: session.listener.cache_mode.unwrap_or(settings.config.cache.mode) == CacheMode::Shadow,
+            is_shadow: is_bypassed
+                || session.listener.cache_mode.unwrap_or(settings.config.cache.mode) == CacheMode::Shadow,
         });
         match presented.begin(&credential, session.source, protection) {
             Lookup::Remembered(verdict) => {

@@ -68,10 +68,11 @@ fn directory(upstream: &UpstreamReport) -> Markup {
 }
 
 fn proxies(cluster: &ClusterReport) -> Markup {
-    let others = cluster.members.iter().filter(|member| member.state != MemberState::Left);
+    let is_missing = |name: &str| cluster.missing.iter().any(|missing| missing.name == name);
+    let others = cluster.members.iter().filter(|member| member.state != MemberState::Left && !is_missing(&member.name));
     let (alive, all): (Vec<_>, usize) = (
         others.clone().filter(|member| member.state == MemberState::Alive).map(|member| &*member.name).collect(),
-        others.count() + 1,
+        others.count() + cluster.missing.len() + 1,
     );
     let names = std::iter::once(&*cluster.node).chain(alive.iter().copied()).collect::<Vec<_>>().join(", ");
     let are_all_alive = alive.len() + 1 == all;
@@ -149,7 +150,7 @@ fn headline_count(
 fn tag(safety: Safety) -> Markup {
     html! {
         @if safety.is_safe() { span.tag.good { "Safe" } }
-        @else if safety.is_at_risk() || safety == Safety::Shadow { span.tag.bad { "Not safe" } }
+        @else if safety.is_at_risk() || matches!(safety, Safety::Shadow | Safety::Bypass) { span.tag.bad { "Not safe" } }
         @else { span.tag.warn { "Unknown" } }
     }
 }

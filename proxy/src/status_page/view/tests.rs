@@ -116,6 +116,9 @@ fn status(name: &str) -> StatusReport {
     let member = |name: &str| MemberReport {
         unlisted: false,
         different_key: false,
+        removed: false,
+        comparison: None,
+        lockout: None,
         name: name.to_owned(),
         state: MemberState::Alive,
         standing: MemberStanding::Joined,
@@ -142,6 +145,7 @@ fn status(name: &str) -> StatusReport {
         relays: Vec::new(),
         binds: bindproxy_help_desk::api::BindCounts { lockout_attempts_prevented: 12_480, ..Default::default() },
         cluster: Some(ClusterReport {
+            missing: Vec::new(),
             name: name.to_owned(),
             node: "corp-0".to_owned(),
             joined: true,

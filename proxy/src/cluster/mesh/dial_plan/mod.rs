@@ -133,6 +133,8 @@ pub struct DialPlan {
     hints: Hints,
     /// The listed addresses that are known to stand for no particular member.
     services: BTreeSet<SocketAddr>,
+    /// The addresses that count as listed only because a member was met there before.
+    remembered: BTreeSet<SocketAddr>,
     /// The attempts of this process that have ended with [`Failure::Hairpin`].
     hairpins: u32,
 }
@@ -162,6 +164,18 @@ impl DialPlan {
 
     pub fn set_services(&mut self, services: BTreeSet<SocketAddr>) {
         self.services = services;
+    }
+
+    pub fn set_remembered(&mut self, remembered: BTreeSet<SocketAddr>) {
+        self.remembered = remembered;
+    }
+
+    /// Returns the member or the failure that the last attempt has found at each address.
+    pub fn results(&self) -> impl Iterator<Item = (SocketAddr, Result<NodeId, Failure>)> {
+        self.addresses.iter().filter_map(|(address, entry)| match (entry.state, entry.failure, entry.alias_of) {
+            (State::Linked(node), ..) | (_, Some(Failure::Alias), Some(node)) => Some((*address, Ok(node))),
+            (State::Waiting(_) | State::Dialling, failure, _) => Some((*address, Err(failure?))),
+        })
     }
 
     /// Notes that the member listening at `address` has opened a connection, and dials it back at once unless it is
@@ -263,8 +277,8 @@ impl DialPlan {
     /// Returns the connected members to which no address from discovery has led.
     pub fn unlisted(&self) -> BTreeSet<NodeId> {
         let is_listed = |node: &NodeId| {
-            let mut listed = self.addresses.values().filter(|entry| entry.listed);
-            listed.any(|entry| entry.state == State::Linked(*node) || entry.alias_of == Some(*node))
+            let mut listed = self.addresses.iter().filter(|(at, entry)| entry.listed && !self.remembered.contains(at));
+            listed.any(|(_, entry)| entry.state == State::Linked(*node) || entry.alias_of == Some(*node))
         };
         self.reached().filter(|node| !is_listed(node)).collect()
     }

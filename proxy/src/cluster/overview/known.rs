@@ -1,0 +1,258 @@
+//! The members that a cluster with static discovery has met, and which of them are absent. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+
+use bindproxy_help_desk::api::{MissingMember, MissingReason};
+use serde::{Deserialize, Serialize};
+
+/// More than the largest cluster, so that removed members fit too.
+const MAX_MEMBERS: usize = 256;
+
+/// What has answered at an address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// With its node name. It may be this member.
+    Member(String),
+    Failed(MissingReason),
+}
+
+/// What discovery and dialing have shown.
+#[derive(Debug, Default)]
+pub struct Sightings {
+    /// The entries of `cluster.discovery.static`, with their addresses. `None` until an entry has been looked up.
+    pub listed: BTreeMap<String, Option<BTreeSet<SocketAddr>>>,
+    /// An address is absent until its first attempt has ended.
+    pub answers: BTreeMap<SocketAddr, Answer>,
+}
+
+/// By node name, including this member. An entry of `cluster.discovery.static` is the name of a member that was removed
+/// before it was ever met.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct KnownMembers(BTreeMap<String, Known>);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Known {
+    address: Option<SocketAddr>,
+    /// The entries of `cluster.discovery.static` that have led to it.
+    listed_as: BTreeSet<String>,
+    /// Counts `cluster remove` and `--undo`, so that the later one wins. It is odd while the member is removed.
+    removals: u32,
+}
+
+impl Known {
+    fn is_removed(&self) -> bool {
+        self.removals % 2 == 1
+    }
+}
+
+impl Sightings {
+    fn answers_at(&self, entry: &str) -> impl Iterator<Item = &Answer> {
+        self.listed.get(entry).into_iter().flatten().flatten().filter_map(|address| self.answers.get(address))
+    }
+
+    /// The hostname counts too, because a member behind NAT may be unable to reach its own entry.
+    fn leads_to(&self, entry: &str, name: &str) -> bool {
+        let host = entry.rsplit_once(':').map_or(entry, |(host, _)| host);
+        let has_name = [host, host.split('.').next().unwrap_or(host)].iter().any(|it| it.eq_ignore_ascii_case(name));
+        match self.answers_at(entry).find(|answer| matches!(answer, Answer::Member(_))) {
+            Some(answer) => matches!(answer, Answer::Member(found) if found == name),
+            None => has_name,
+        }
+    }
+
+    /// Returns the most telling reason why nobody is reached at these places.
+    fn reason<'a>(&self, address: Option<SocketAddr>, entries: impl Iterator<Item = &'a String>) -> MissingReason {
+        let mut answers: Vec<&Answer> = address.and_then(|address| self.answers.get(&address)).into_iter().collect();
+        let mut reasons = Vec::new();
+        for entry in entries {
+            answers.extend(self.answers_at(entry));
+            if self.listed.get(entry).is_some_and(|found| found.as_ref().is_some_and(BTreeSet::is_empty)) {
+                reasons.push(MissingReason::Unresolved);
+            }
+        }
+        reasons.extend(answers.into_iter().filter_map(|answer| match answer {
+            Answer::Failed(reason) => Some(*reason),
+            Answer::Member(_) => None,
+        }));
+        reasons.into_iter().min().unwrap_or(MissingReason::Unknown)
+    }
+}
+
+impl KnownMembers {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn contains(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
+    /// Adds what another member knows. The own address for a member stays, because addresses may be translated.
+    pub fn merge(&mut self, other: Self) {
+        for (name, Known { address, listed_as, removals }) in other.0 {
+            let Some(known) = self.entry(&name) else { continue };
+            known.address = known.address.or(address);
+            known.listed_as.extend(listed_as.into_iter().take(MAX_MEMBERS.saturating_sub(known.listed_as.len())));
+            known.removals = known.removals.max(removals);
+        }
+    }
+
+    fn entry(&mut self, name: &str) -> Option<&mut Known> {
+        (self.0.len() < MAX_MEMBERS || self.0.contains_key(name)).then(|| self.0.entry(name.to_owned()).or_default())
+    }
+
+    /// Remembers the members that are `present`, and forgets those whose place they have taken. A container gets a new
+    /// hostname whenever it is recreated, and each former name would otherwise be missing.
+    pub(super) fn meet(&mut self, present: &BTreeSet<&str>, sightings: &Sightings) {
+        let (mut addresses, mut entries) = (BTreeSet::new(), BTreeSet::new());
+        for name in present {
+            let Some(known) = self.entry(name) else { continue };
+            let is_its = |answer: &Answer| matches!(answer, Answer::Member(found) if found == name);
+            let found: Vec<_> = sightings.answers.iter().filter(|(_, it)| is_its(it)).map(|(at, _)| *at).collect();
+            if known.address.is_none_or(|address| !found.contains(&address)) {
+                // A hostname often resolves to a loopback address on its own host, which is useless to the others.
+                known.address = found.iter().min_by_key(|it| it.ip().is_loopback()).copied().or(known.address);
+            }
+            known.listed_as.extend(sightings.listed.keys().filter(|entry| sightings.leads_to(entry, name)).cloned());
+            addresses.extend(found);
+            // An entry with several addresses stands for several members.
+            let is_single = |entry: &&String| sightings.answers_at(entry).all(is_its);
+            entries.extend(known.listed_as.iter().filter(is_single).cloned());
+        }
+        self.0.retain(|name, known| {
+            let is_replaced =
+                known.address.is_some_and(|it| addresses.contains(&it)) || !known.listed_as.is_disjoint(&entries);
+            present.contains(name.as_str()) || known.is_removed() || !is_replaced
+        });
+    }
+
+    /// Returns the listed and remembered members that are not `present`.
+    pub(super) fn absent(&self, present: &BTreeSet<&str>, sightings: &Sightings) -> Vec<MissingMember> {
+        let remembered = self.0.iter().filter(|(name, known)| !known.is_removed() && !present.contains(name.as_str()));
+        let mut absent: Vec<MissingMember> = remembered
+            .map(|(name, known)| MissingMember {
+                name: name.clone(),
+                address: known.address.map(|address| address.to_string()),
+                reason: sightings.reason(known.address, known.listed_as.iter()),
+            })
+            .collect();
+        for entry in sightings.listed.keys() {
+            let is_known = self.0.values().any(|known| known.listed_as.contains(entry));
+            if !is_known && !present.iter().any(|name| sightings.leads_to(entry, name)) {
+                let reason = sightings.reason(None, [entry].into_iter());
+                absent.push(MissingMember { name: entry.clone(), address: None, reason });
+            }
+        }
+        absent
+    }
+
+    pub(super) fn is_removed(&self, name: &str) -> bool {
+        self.0.get(name).is_some_and(Known::is_removed)
+    }
+
+    /// Returns the node name for what an administrator has written: that name, or a listed host with or without its port.
+    pub(super) fn find(&self, text: &str, sightings: &Sightings) -> Option<String> {
+        if self.0.contains_key(text) {
+            return Some(text.to_owned());
+        }
+        let is_meant = |entry: &&String| *entry == text || entry.rsplit_once(':').is_some_and(|(host, _)| host == text);
+        let [entry] = sightings.listed.keys().filter(is_meant).collect::<Vec<_>>()[..] else { return None };
+        let owner =
+            self.0.iter().filter(|(_, known)| known.listed_as.contains(entry)).min_by_key(|it| it.1.is_removed());
+        Some(owner.map_or(entry, |(name, _)| name).clone())
+    }
+
+    /// Returns the change, for the other members.
+    pub(super) fn set_removed(&mut self, name: &str, is_removed: bool, sightings: &Sightings) -> Self {
+        let known = self.0.entry(name.to_owned()).or_default();
+        known.listed_as.extend(sightings.listed.keys().filter(|entry| *entry == name).cloned());
+        known.removals = known.removals.saturating_add(u32::from(known.is_removed() != is_removed));
+        Self([(name.to_owned(), known.clone())].into())
+    }
+
+    pub(super) fn removed_count(&self) -> usize {
+        self.0.values().filter(|known| known.is_removed()).count()
+    }
+
+    /// Returns the addresses of the other members that have not been removed.
+    pub(super) fn addresses(&self, own_name: &str) -> BTreeSet<SocketAddr> {
+        let others = self.0.iter().filter(|(name, known)| *name != own_name && !known.is_removed());
+        others.filter_map(|(_, known)| known.address).collect()
+    }
+
+    /// Returns true if this entry has led only to members that were removed.
+    pub(super) fn is_obsolete(&self, entry: &str) -> bool {
+        let mut members = self.0.values().filter(|known| known.listed_as.contains(entry)).peekable();
+        members.peek().is_some() && members.all(Known::is_removed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn address(host: u8) -> SocketAddr {
+        ([192, 0, 2, host], 7946).into()
+    }
+
+    /// The hosts 1 and 2 are listed. An empty name stands for a host that does not answer.
+    fn seeing(names: &[&str]) -> Sightings {
+        let answer = |name: &&str| match *name {
+            "" => Answer::Failed(MissingReason::Unreachable),
+            name => Answer::Member(name.to_owned()),
+        };
+        Sightings {
+            listed: [1, 2].map(|host| (format!("host{host}.example:7946"), Some([address(host)].into()))).into(),
+            answers: (1..).map(address).zip(names.iter().map(answer)).collect(),
+        }
+    }
+
+    fn absent_after(known: &mut KnownMembers, names: &[&str]) -> Vec<String> {
+        let present = names.iter().copied().filter(|name| !name.is_empty()).collect();
+        known.meet(&present, &seeing(names));
+        known.absent(&present, &seeing(names)).into_iter().map(|member| member.name).collect()
+    }
+
+    #[test]
+    fn a_listed_host_is_absent_under_its_entry_until_it_is_met_and_then_under_its_name() {
+        let mut known = KnownMembers::default();
+        assert_eq!(absent_after(&mut known, &["a", ""]), ["host2.example:7946"]);
+        assert!(absent_after(&mut known, &["a", "b", "c"]).is_empty());
+        assert_eq!(absent_after(&mut known, &["a", "", ""]), ["b", "c"]);
+        assert_eq!(known.addresses("a"), [address(2), address(3)].into());
+    }
+
+    #[test]
+    fn a_new_name_at_the_same_place_replaces_the_former_one() {
+        let mut known = KnownMembers::default();
+        absent_after(&mut known, &["a", "b", "c"]);
+        assert!(absent_after(&mut known, &["a", "new b", "new c"]).is_empty());
+    }
+
+    #[test]
+    fn a_member_that_cannot_reach_its_own_entry_does_not_miss_itself() {
+        let (mut known, mut of_other) = (KnownMembers::default(), KnownMembers::default());
+        let (present, sightings) = (["a", "b"].into(), seeing(&["", "b"]));
+        assert!(known.absent(&["host1", "b"].into(), &sightings).is_empty());
+        absent_after(&mut of_other, &["a", "b"]);
+        known.merge(of_other);
+        assert!(known.absent(&present, &sightings).is_empty());
+    }
+
+    #[test]
+    fn a_removal_and_its_undoing_outrank_what_a_restored_member_knows() {
+        let mut known = KnownMembers::default();
+        absent_after(&mut known, &["a", "b"]);
+        let (backup, sightings) = (known.clone(), seeing(&["a", ""]));
+        assert_eq!(known.find("host2.example", &sightings).as_deref(), Some("b"));
+        let removal = known.set_removed("b", true, &sightings);
+        known.merge(backup);
+        assert!(absent_after(&mut known, &["a", ""]).is_empty() && known.is_obsolete("host2.example:7946"));
+        known.set_removed("b", false, &sightings);
+        known.merge(removal);
+        assert_eq!(absent_after(&mut known, &["a", ""]), ["b"]);
+    }
+}

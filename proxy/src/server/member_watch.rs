@@ -1,0 +1,116 @@
+//! Compares the members regularly, publishes the result, and keeps the members and the bypass across a restart.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write as _};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use super::state_file::files;
+use crate::admin::answers::Api;
+use crate::bypass::BypassOrder;
+use crate::cluster::overview::{Oversight, SavedMembers};
+use crate::config::{Config, read_bounded};
+use crate::worker::Shared;
+use crate::worker::settings::Settings;
+
+const TICK: Duration = Duration::from_millis(500);
+const COMPARISON_INTERVAL: Duration = Duration::from_secs(5);
+/// Pods ask each other only for a bypass that they may have missed, which a new connection triggers anyway.
+const INTERVAL_AMONG_PODS: Duration = Duration::from_secs(60);
+
+pub(super) struct MemberWatch {
+    shared: Arc<Shared>,
+    /// What was last written to each file.
+    written: Mutex<BTreeMap<PathBuf, Vec<u8>>>,
+    bypass: Mutex<SavedBypass>,
+}
+
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct SavedBypass {
+    number: u64,
+    /// In seconds since 1970, or 0 after `--end`.
+    until: u64,
+}
+
+impl MemberWatch {
+    /// Resumes a bypass that has not ended yet.
+    pub(super) fn open(shared: &Arc<Shared>, config: &Config) -> Arc<Self> {
+        let contents = bypass_file(config).and_then(|path| read_bounded(&path).ok()).unwrap_or_default();
+        let saved: SavedBypass = serde_json::from_slice(&contents).unwrap_or_default();
+        let remaining = Duration::from_secs(saved.until).saturating_sub(shared.clock.since_1970());
+        let order = BypassOrder { number: saved.number, remaining_milliseconds: remaining.as_millis() as u64 };
+        shared.bypass.adopt(order, shared.clock.now());
+        Arc::new(Self { shared: shared.clone(), written: Mutex::default(), bypass: Mutex::new(saved) })
+    }
+
+    pub(super) async fn run(self: Arc<Self>, api: Arc<Api>, settings: Arc<ArcSwap<Settings>>) {
+        let shared = &self.shared;
+        let is_pod = shared.overview.oversight() == Oversight::Nothing;
+        let interval = if is_pod { INTERVAL_AMONG_PODS } else { COMPARISON_INTERVAL };
+        let (mut peers, mut compared_at) = (Vec::new(), shared.clock.now());
+        let (mut was_bypassed, mut removed) = (false, shared.overview.removed_count());
+        loop {
+            if let Some(cluster) = shared.gate.cluster() {
+                let connected: Vec<_> =
+                    cluster.peers().iter().map(|it| (it.run, it.phase, it.shares_statistics)).collect();
+                if connected != peers || shared.clock.now().since(compared_at) >= interval {
+                    (peers, compared_at) = (connected, shared.clock.now());
+                    api.compare_members().await;
+                }
+            }
+            // A removed member has taken its counts along.
+            if std::mem::replace(&mut removed, shared.overview.removed_count()) < removed {
+                shared.gate.note_lost_counts();
+            }
+            let remaining = shared.bypass.remaining(shared.clock.now());
+            match (std::mem::replace(&mut was_bypassed, !remaining.is_zero()), was_bypassed) {
+                (false, true) => tracing::warn!(seconds = remaining.as_secs(), "a bypass forwards every bind"),
+                (true, false) => tracing::info!("the bypass has ended"),
+                (false, false) | (true, true) => {}
+            }
+            self.save(&settings.load().config);
+            tokio::time::sleep(TICK).await;
+        }
+    }
+
+    /// Writes the files whose contents have changed.
+    pub(super) fn save(&self, config: &Config) {
+        let Shared { clock, bypass, overview, .. } = &*self.shared;
+        let members = overview.members();
+        if let Some(cluster) = config.cluster.as_ref().filter(|_| !members.is_empty()) {
+            self.write(SavedMembers::path(config), &SavedMembers::new(cluster, members));
+        }
+        let BypassOrder { number, remaining_milliseconds } = bypass.order(clock.now());
+        let mut saved = self.bypass.lock();
+        if number != saved.number {
+            let until = clock.since_1970() + Duration::from_millis(remaining_milliseconds);
+            *saved = SavedBypass { number, until: if remaining_milliseconds == 0 { 0 } else { until.as_secs() } };
+        }
+        if number != 0 {
+            self.write(bypass_file(config), &*saved);
+        }
+    }
+
+    /// A write that fails is repeated silently. The status already reports the state file, which is in the same folder.
+    fn write(&self, path: Option<PathBuf>, value: &impl Serialize) {
+        let (Some(path), Ok(contents)) = (path, serde_json::to_vec_pretty(value)) else { return };
+        let mut written = self.written.lock();
+        if written.get(&path) != Some(&contents)
+            && files::replace::<io::Error>(&path, |mut file| file.write_all(&contents)).is_ok()
+        {
+            written.insert(path, contents);
+        }
+    }
+}
+
+fn bypass_file(config: &Config) -> Option<PathBuf> {
+    let mut path = config.cache.state_file.clone()?.into_os_string();
+    path.push("-bypass.json");
+    Some(path.into())
+}
