@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The hosts of a site: the directory, two proxies, the applications, Prometheus and a desk at the help desk. Each has its
+# The hosts of a site: the directory, three proxies, the applications, Prometheus and a desk at the help desk. Each has its
 # own address, name and files.
 : "${work:?}"
 

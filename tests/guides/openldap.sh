@@ -31,6 +31,7 @@ follow_guide() {
   open_page "$directory_page"
   admit_group
   run ldap1 'ldapdelete' "$ROOT_PASSWORD"
+  maintain_cluster
   go_back
 }
 

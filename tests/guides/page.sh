@@ -231,5 +231,5 @@ finish_pages() {
   done
   printf '\nSkipped:\n'
   printf '  %s\n' "${skipped[@]}"
-  printf 'PASSED: %s and %s, with %d commands in %d s\n\n' "${pages[0]}" "${pages[-1]}" "$commands_run" "$SECONDS"
+  printf 'PASSED: %s and %s, with %d commands in %d s\n\n' "${pages[0]}" "${directory_page:?}" "$commands_run" "$SECONDS"
 }

@@ -57,6 +57,8 @@ mount -t tmpfs -o mode=0755 guides "$work"
 . tests/guides/prometheus.sh
 # shellcheck source=tests/guides/steps.sh
 . tests/guides/steps.sh
+# shellcheck source=tests/guides/maintenance.sh
+. tests/guides/maintenance.sh
 # shellcheck source=/dev/null
 . "tests/guides/$guide.sh"
 

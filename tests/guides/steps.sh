@@ -7,14 +7,15 @@ readonly TEST_PASSWORD='Test/passw0rd+of.the.account'
 
 start_site() {
   site_domain=$1
-  start_hosts "$site_domain" "$(directory_host)" bindproxy bindproxy2 www prometheus desk
+  start_hosts "$site_domain" "$(directory_host)" bindproxy bindproxy2 www prometheus desk bindproxy3
   give_clone bindproxy
   give_clone bindproxy2
+  give_clone bindproxy3
 }
 
 add_users() {
   local user
-  for user in apache alice hanna jonas phone-{1..7} join-{1,2} reboot-{1..4} stranger both back-bindproxy{,2}; do add_user "$user"; done
+  for user in apache alice hanna jonas phone-{1..7} join-{1,2} reboot-{1..4} stranger both upkeep bypassed back-bindproxy{,2}; do add_user "$user"; done
   # A password that is refused within 2 s of a change is remembered for only 10 s, with or without a restart.
   sleep 3
 }
@@ -189,7 +190,7 @@ restart_both_members() {
 go_back() {
   local member
   open_page "$guide_page"
-  run bindproxy 'mode: Shadow'
+  run bindproxy 'bindproxy bypass'
   for member in bindproxy bindproxy2; do
     for _ in 1 2 3; do bind_at "$member:3636" "back-$member" old >/dev/null; done
     expect "$member forwards every bind again" 3 "$(failures "back-$member")"

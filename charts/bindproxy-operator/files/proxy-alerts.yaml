@@ -591,3 +591,11 @@ groups:
 # hosts-only:     summary: '{{ $labels.instance }} cannot write its state file, so a restart would lose recent password history'
 # hosts-only:     description: 'First: run `bindproxy status` to see the cause.'
 # hosts-only:     runbook_url: $runbookBaseURL/BindProxyStateFileNotWritten.md
+# hosts-only: - alert: BindproxyClusterMemberProblem
+# hosts-only:   expr: max by (job, bindproxy, member, problem) (bindproxy_cluster_member_problem) == 1
+# hosts-only:   for: 30m
+# hosts-only:   labels: {severity: warning}
+# hosts-only:   annotations:
+# hosts-only:     summary: 'The cluster member {{ $labels.member }} is {{ $labels.problem }}'
+# hosts-only:     description: 'First: run `bindproxy status` on another member to see the cause.'
+# hosts-only:     runbook_url: $runbookBaseURL/BindProxyClusterMemberProblem.md

@@ -88,7 +88,12 @@ impl AdminApi for BindCache {
         }
     }
 
-    fn bypass(&self, _: std::time::Duration, expected: Vec<String>, _: Requester) -> Awaited<'_, ChangeReport> {
+    fn bypass(
+        &self,
+        _: std::time::Duration,
+        expected: Vec<String>,
+        _: bindproxy::admin::Requester,
+    ) -> Awaited<'_, ChangeReport> {
         Box::pin(async { ChangeReport { unreachable: expected, ..ChangeReport::default() } })
     }
 

@@ -179,3 +179,18 @@ tests:
   - expr: ALERTS{alertstate="firing"}
     eval_time: 30m
     exp_samples: []
+
+- name: a member stays missing, and another differs only while an update is distributed
+  interval: 1m
+  input_series:
+  - {series: 'bindproxy_cluster_member_problem{job="bindproxy",instance="a",member="c",problem="missing"}', values: '1+0x40'}
+  - {series: 'bindproxy_cluster_member_problem{job="bindproxy",instance="b",member="c",problem="missing"}', values: '1+0x40'}
+  - {series: 'bindproxy_cluster_member_problem{job="bindproxy",instance="a",member="b",problem="different"}', values: '1+0x20 stale'}
+  promql_expr_test:
+  - expr: ALERTS{alertstate="firing"}
+    eval_time: 29m
+    exp_samples: []
+  - expr: ALERTS{alertstate="firing"}
+    eval_time: 31m
+    exp_samples:
+    - {labels: 'ALERTS{alertstate="firing",job="bindproxy",alertname="BindproxyClusterMemberProblem",severity="warning",member="c",problem="missing"}', value: 1}

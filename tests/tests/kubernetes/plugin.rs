@@ -89,6 +89,16 @@ fn every_command_works_with_the_documented_rights_and_the_bundle_has_no_names() 
         assert!(helpdesk.told(&["flush", &user, "--proxy", "corp"]).contains("corp-0, corp-1"));
         assert_eq!(login(pods[0], &user, "stale-s3cret"), Outcome::Code(49));
         assert_eq!(directory.slapd.failures(&user), 2, "the pods had forgotten");
+        let started = helpdesk.told(&["bypass", "--for", "10m"]);
+        assert!(
+            started.contains("corp-0, corp-1") && started.contains("`kubectl bindproxy bypass --end`"),
+            "{started}"
+        );
+        let before = directory.slapd.binds(&user);
+        assert_eq!(login(pods[1], &user, "stale-s3cret"), Outcome::Code(49));
+        assert!(helpdesk.told(&["bypass", "--end"]).contains("The bypass has ended"));
+        assert_eq!(login(pods[1], &user, "stale-s3cret"), Outcome::Code(49));
+        assert_eq!(directory.slapd.binds(&user), before + 1, "only the bind during the bypass");
 
         let scratch = Scratch::new("bundle");
         let file = scratch.join("report.txt");

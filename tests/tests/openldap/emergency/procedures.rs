@@ -75,9 +75,10 @@ fn flush(host: &Host, slapd: &Slapd, user: &str) {
 
 /// Asserts that a password that the proxy rejects reaches the directory during the bypass, on an existing connection.
 fn bypass(host: &Host, slapd: &Slapd, dn: &str, password: &str, result: u32) {
-    let section = Section::of("troubleshooting.md", "Bypassing the proxy in an emergency");
+    let section = Section::of("cluster-maintenance.md", "Bypassing the protection");
+    let [start, end] = section.blocks("sh")[..] else { panic!("the procedure has changed") };
     let mode = || {
-        let status = host.run(section.quoted("bindproxy status"));
+        let status = host.run("bindproxy status");
         status.lines().find_map(|line| line.strip_prefix("mode ")).unwrap().trim().to_owned()
     };
     let mut client = host.endpoint().connect_from(GUESSER);
@@ -87,15 +88,13 @@ fn bypass(host: &Host, slapd: &Slapd, dn: &str, password: &str, result: u32) {
 
     // An administrator under pressure may run the commands twice.
     for attempt in 1..=2 {
-        host.run(section.blocks("sh")[0]);
-        host.run(section.quoted("bindproxy reload"));
-        assert_eq!(mode(), "Shadow");
+        host.run(start);
+        assert_eq!(mode(), "Bypass");
         assert_eq!(client.bind(dn, password), result);
         assert_eq!(slapd.binds(dn), before + attempt);
     }
 
-    host.replace(section.quoted("Shadow"), section.quoted("Enforce"));
-    host.run("bindproxy reload");
+    host.run(end);
     assert_eq!(mode(), "Enforce");
     assert_eq!(client.bind(dn, password), INVALID_CREDENTIALS);
     assert_eq!(slapd.binds(dn), before + 2);
@@ -143,23 +142,6 @@ fn end_a_block(host: &Host, site: &Site) {
 
 mod slow {
     use super::*;
-
-    #[test]
-    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn the_bypass_works_with_any_layout_of_an_explicit_mode() {
-        let site = Site::start(&Settings::default());
-        let section = regex::Regex::new(r"(?m)^cache:\n( .*\n)+").unwrap();
-        let layouts = ["cache: {mode: Enforce}\n", "cache:\n    mode: Enforce\n    ttlSeconds: 900\n"];
-        for (number, layout) in layouts.into_iter().enumerate() {
-            let mut host = Host::after_init(&site.slapd);
-            host.write(&section.replace(&host.text(), layout));
-            assert!(host.text().contains(layout));
-            start(&mut host);
-            let dn = site.add_account(&format!("user{number}"));
-            assert_eq!(login(&host.endpoint(), &dn, "old"), INVALID_CREDENTIALS);
-            bypass(&host, &site.slapd, &dn, "old", INVALID_CREDENTIALS);
-        }
-    }
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]

@@ -67,10 +67,11 @@ fn an_archive_from_tar_is_accepted_only_with_the_same_contents() {
         ("rm hash.key; tar -cf ../new *", "hash.key, which it does not contain"),
         ("echo x >state; tar -cf ../new *", "state, which its configuration does not refer to"),
         ("sed -i 's,keyFile: hash.key,keyFile: ../hash.key,' *.yaml; tar -cf ../new *", "which it does not contain"),
-        ("rm *.json; tar -cf ../new *", "lacks bindproxy-invitation.json"),
+        ("rm bindproxy-invitation.json; tar -cf ../new *", "lacks bindproxy-invitation.json"),
         ("echo '{\"version\": 2}' >bindproxy-invitation.json; tar -cf ../new *", "has version 2"),
         ("echo 'newOption: 1' >>bindproxy.yaml; tar -cf ../new *", "newOption"),
-        ("echo x >cluster.key; tar -cf ../new *", "cluster.keyFile"),
+        ("echo x >cluster.key; tar -cf ../new *", "damaged copy of cluster.key"),
+        ("head -c 32 /dev/urandom | base64 >hash.key; tar -cf ../new *", "damaged copy of hash.key"),
     ] {
         assert_rejected(&repacked(&whole, script), expected);
     }

@@ -162,6 +162,7 @@ fn bad_input_names_the_problem_and_changes_nothing() {
         (&["root@proxy2"][..], "HOST \"root@proxy2\" is not a host name"),
         (&["127.0.0.2", "--advertise=a b"], "--advertise \"a b\" is not"),
         (&[&own, &advertise], "is this host"),
+        (&["misspelled.invalid", &advertise], "does not resolve"),
         (&["127.0.0.2", &in_use], "is in use on this host"),
         (&["127.0.0.2", "--output", FILE], "already exists"),
         (&["127.0.0.2", "--output=out", "--config=missing.yaml"], "missing.yaml cannot be read"),

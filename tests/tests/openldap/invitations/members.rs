@@ -1,6 +1,5 @@
 //! Hosts that were set up by invitations run as one cluster.
 
-use std::fs;
 use std::process::Command;
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
@@ -13,9 +12,9 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 use rustix::process::Signal;
 
-use super::{FILE, Host, assert_in_order};
+use super::{FILE, Host, REVISIONS, assert_in_order};
 
-struct Running {
+pub(super) struct Running {
     process: Process,
     _log: Scratch,
 }
@@ -33,22 +32,26 @@ impl Host {
     }
 
     fn start(&self) -> Running {
-        let log = Scratch::new("log");
-        Running { process: Process::start("bindproxy", self.command().arg("run"), &log.join("log")), _log: log }
+        self.start_with(self.command())
     }
 
-    fn wait_for_peers(&self, count: f64) {
+    pub(super) fn start_with(&self, mut command: Command) -> Running {
+        let log = Scratch::new("log");
+        Running { process: Process::start("bindproxy", command.arg("run"), &log.join("log")), _log: log }
+    }
+
+    pub(super) fn wait_for_peers(&self, count: f64) {
         wait::until_true("the other members", 3 * PATIENCE, || {
             scrape::get(self.admin, "/readyz").is_some_and(|(status, _)| status == 200)
                 && scrape::metric(self.admin, "bindproxy_cluster_peers", &[("state", "alive")]) == count
         });
     }
 
-    fn login(&self, name: &str, password: &str) -> u32 {
+    pub(super) fn login(&self, name: &str, password: &str) -> u32 {
         login(&Endpoint::tcp(self.listener), name, password)
     }
 
-    fn wait_for_failures(&self, count: f64) {
+    pub(super) fn wait_for_failures(&self, count: f64) {
         wait::until_true("the cached failures", PATIENCE, || {
             scrape::metric(self.admin, "bindproxy_cache_entries", &[]) == count
         });
@@ -56,7 +59,7 @@ impl Host {
 }
 
 impl Running {
-    fn stop(mut self) {
+    pub(super) fn stop(mut self) {
         self.process.signal(Signal::TERM);
         assert!(self.process.wait(3 * PATIENCE).success());
     }
@@ -120,39 +123,14 @@ fn a_cluster_from_the_script_gets_a_member_but_not_the_key_of_its_authority() {
     let before = first.files();
     let second = Host::empty();
     second.join_beside(&first);
-    assert_eq!(first.files(), before);
-    assert_eq!(Vec::from_iter(second.files().into_keys()), [FILE, "ca.crt", "hash.key", "member.crt", "member.key"]);
+    let mut after = first.files();
+    assert!(after.remove(REVISIONS).is_some());
+    assert_eq!(after, before);
+    assert_eq!(
+        Vec::from_iter(second.files().into_keys()),
+        [REVISIONS, FILE, "ca.crt", "hash.key", "member.crt", "member.key"]
+    );
     let _running = [first.start(), second.start()];
     first.wait_for_peers(1.0);
     second.wait_for_peers(1.0);
-}
-
-/// Follows "Replacing the cluster certificate" in docs/cluster.md.
-#[test]
-fn a_new_certificate_needs_no_new_hashing_key() {
-    let slapd = Slapd::start(&Settings::default());
-    let alice = slapd.add_user("alice", "right");
-    let first = Host::in_front_of(&slapd, "");
-    let standalone = first.read(FILE);
-    let second = Host::empty();
-    second.join_beside(&first);
-    let [one, other] = [first.start(), second.start()];
-    first.wait_for_peers(1.0);
-    assert_eq!(first.login(&alice, "old"), INVALID_CREDENTIALS);
-
-    one.stop();
-    first.folder.write(FILE, standalone);
-    for name in ["cluster-ca.crt", "cluster.crt", "cluster.key"] {
-        fs::remove_file(first.folder.join(name)).unwrap();
-    }
-    let renewed = Host { folder: Scratch::new("host"), ..second };
-    renewed.join_beside(&first);
-    assert_ne!(renewed.read("cluster-ca.crt"), fs::read_to_string(second.folder.join("cluster-ca.crt")).unwrap());
-    let _one = first.start();
-    other.stop();
-    let _other = renewed.start();
-    renewed.wait_for_peers(1.0);
-    renewed.wait_for_failures(1.0);
-    assert_eq!(renewed.login(&alice, "old"), INVALID_CREDENTIALS);
-    assert_eq!(slapd.failures(&alice), 1);
 }

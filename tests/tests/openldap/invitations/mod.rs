@@ -1,9 +1,13 @@
-//! `bindproxy cluster invite` and `bindproxy cluster join`.
+//! Creates and maintains a cluster of hosts with `bindproxy cluster` and `bindproxy bypass`.
 
 mod bad_invitations;
+mod bypass;
 mod editing;
 mod members;
 mod new_host;
+mod oversight;
+mod site;
+mod updates;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -21,6 +25,7 @@ use bindproxy_tests::{environment, ports, process};
 const FAULT: i32 = 1;
 const BAD_INPUT: i32 = 2;
 const FILE: &str = "bindproxy.yaml";
+const REVISIONS: &str = "bindproxy-revisions.json";
 
 /// A folder that stands for one host, with a cluster port of its own.
 struct Host {
