@@ -94,11 +94,11 @@ fn every_command_works_with_the_documented_rights_and_the_bundle_has_no_names() 
             started.contains("corp-0, corp-1") && started.contains("`kubectl bindproxy bypass --end`"),
             "{started}"
         );
-        let before = directory.slapd.binds(&user);
-        assert_eq!(login(pods[1], &user, "stale-s3cret"), Outcome::Code(49));
+        let other = directory.slapd.add_user("plugin-bob", "right");
+        assert_eq!([(); 2].map(|()| login(pods[1], &other, "old")), [Outcome::Code(49), Outcome::Code(49)]);
         assert!(helpdesk.told(&["bypass", "--end"]).contains("The bypass has ended"));
-        assert_eq!(login(pods[1], &user, "stale-s3cret"), Outcome::Code(49));
-        assert_eq!(directory.slapd.binds(&user), before + 1, "only the bind during the bypass");
+        assert_eq!(login(pods[1], &other, "old"), Outcome::Code(49));
+        assert_eq!(directory.slapd.binds(&other), 2, "only the binds during the bypass");
 
         let scratch = Scratch::new("bundle");
         let file = scratch.join("report.txt");

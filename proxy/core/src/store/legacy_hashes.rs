@@ -68,7 +68,7 @@ impl<W> BindCache<W> {
     }
 
     #[must_use = "effects must be published"]
-    fn copy_failure(&self, from: Hashes, (name, digest): Hashes, now: Tick) -> Option<StoreEffect> {
+    pub(super) fn copy_failure(&self, from: Hashes, (name, digest): Hashes, now: Tick) -> Option<StoreEffect> {
         let failure = self.failure(&from.0, &from.1, now)?;
         if self.failure(&name, &digest, now).is_some_and(|known| known.stamp >= failure.stamp) {
             return None;

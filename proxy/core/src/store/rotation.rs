@@ -1,4 +1,4 @@
-//! Carries purges and successes from one hashing key to the other while the key is rotated.
+//! Carries purges, successes, and failures from one hashing key to the other while the key is rotated.
 //!
 //! Alice changes her password through a member that does not have the new key yet, so it purges her name under the old one
 //! only. Another member has remembered her new password as wrong under the new key, because she tried it too early. Only a
@@ -28,6 +28,8 @@ impl<W> BindCache<W> {
                 effects.extend(self.end_voided_failure(from, to, now));
             }
         }
+        // Otherwise, every device's old password would fail again when the previous key is removed.
+        effects.extend(self.copy_failure(previous, current, now));
         effects
     }
 

@@ -223,7 +223,7 @@ fn next_steps(secret: Secret, step: Step, has_cluster: bool) -> String {
     }
     let when = match (secret, step) {
         (_, Step::Finish) => return text,
-        (Secret::HashingKey, Step::Activate) => "After a few weeks, or after one day if the key has leaked",
+        (Secret::HashingKey, Step::Activate) => "After a few weeks, or sooner if the key has leaked",
         _ => "Then",
     };
     text + &format!("{when}, run on this host:\n  bindproxy cluster {} {}\n", secret.command(), step.next().name())

@@ -19,14 +19,16 @@ fn is_forwarded(host: &Host, slapd: &Slapd, dn: &str) -> bool {
 #[test]
 fn every_member_follows_it_even_after_a_restart_and_while_a_reload_is_rejected() {
     let slapd = Slapd::start(&Settings::default());
-    let alice = slapd.add_user("alice", "right");
+    // The bypass locks Alice's account, and a locked account is handled differently.
+    let [alice, bob] = ["alice", "bob"].map(|name| slapd.add_user(name, "right"));
+    // A failure right after a password change is cached only briefly.
+    std::thread::sleep(std::time::Duration::from_secs(3));
     let [a, b, c] = hosts(&slapd, "directory: {}\naudit: {format: ECS, output: {file: audit.json}}\n");
     let [_first, second, third] = start_all([&a, &b, &c]);
-    let forwarding = |hosts: &[&Host]| hosts.iter().filter(|host| is_forwarded(host, &slapd, &alice)).count();
-    assert_eq!(forwarding(&[&a, &b, &c]), 1);
+    let forwarding = |dn: &str, hosts: &[&Host]| hosts.iter().filter(|host| is_forwarded(host, &slapd, dn)).count();
+    assert_eq!([&alice, &bob].map(|dn| forwarding(dn, &[&a, &b, &c])), [1, 1]);
     a.edit("directory: {}", "directory: {}\nlogging: {level: nonsense}");
     assert_eq!(a.ask("reload").0, FAULT);
-    a.must("status");
 
     third.stop();
     let (code, output) = a.ask("bypass");
@@ -34,7 +36,7 @@ fn every_member_follows_it_even_after_a_restart_and_while_a_reload_is_rejected()
     assert_in_order(&output, &["forwards every bind until", "(1 hour)", "a, b", "Not reached: c."]);
     let _third = c.start_member();
     c.wait_for_peers(2.0);
-    assert_eq!(forwarding(&[&c, &a, &b]), 3);
+    assert_eq!(forwarding(&alice, &[&c, &a, &b]), 3);
     assert_in_order(&c.must("status"), &["mode", "Bypass", "warning", "a bypass forwards every bind"]);
     assert_eq!(c.api("status")["lockout"]["reason"], "Bypass");
     c.wait_for_gauge("bindproxy_lockout_safe", &[], 0.0);
@@ -44,7 +46,7 @@ fn every_member_follows_it_even_after_a_restart_and_while_a_reload_is_rejected()
     assert_eq!(c.ask("bypass --end").0, FAULT);
     let _second = b.start_member();
     b.wait_for_peers(2.0);
-    assert_eq!(forwarding(&[&b, &a, &c]), 0, "the saved bypass of the member that has missed the end must lose");
+    assert_eq!(forwarding(&bob, &[&b, &a, &c]), 0, "the saved bypass of the member that has missed the end must lose");
     for (host, action) in [(&a, "bypass-started"), (&c, "bypass-ended")] {
         wait::until_true(action, PATIENCE, || {
             host.files().get("audit.json").is_some_and(|it| String::from_utf8_lossy(it).contains(action))

@@ -36,7 +36,7 @@ fn soft_lockout_that_one_host_lacks_is_named_and_ends_the_verdict_of_all() {
 fn hosts_that_each_have_their_own_new_key_are_reported() {
     let [a, b] = hosts(Slapd::shared(), "");
     for host in [&a, &b] {
-        host.folder.write("old.key", host.read("hash.key"));
+        host.folder.write("old.key", &host.files()["hash.key"]);
         host.folder.write("hash.key", new_hash_key());
         host.edit("keyFile: hash.key", "keyFile: hash.key, previousKeyFile: old.key");
     }

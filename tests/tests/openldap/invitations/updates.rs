@@ -14,12 +14,12 @@ fn settings(host: &Host) -> Vec<(String, Vec<u8>)> {
 
 #[test]
 fn a_change_on_the_updated_host_is_kept_or_named_but_never_overwritten_silently() {
-    let [a, b] = hosts(Slapd::shared(), "logging: {level: Info}\n");
+    let [a, b] = hosts(Slapd::shared(), "logging: {level: info}\n");
     assert_in_order(&b.update(&a), &["already has these settings", "not running"]);
 
-    b.edit("level: Info", "level: Debug");
+    b.edit("level: info", "level: debug");
     assert!(b.update(&a).starts_with("kept     section logging,"));
-    a.edit("stateFile: state", "stateFile: state, ttlSeconds: 900");
+    a.edit("stateFile: state", "stateFile: state, ttlSeconds: 1000");
     let before = b.files();
     let (code, output) = b.try_update(&a, "");
     assert_eq!((code, b.files()), (BAD_INPUT, before));
@@ -31,7 +31,7 @@ fn a_change_on_the_updated_host_is_kept_or_named_but_never_overwritten_silently(
 
     // Any host can make the next change, but one that has missed it cannot undo it.
     let backup = a.files();
-    b.edit("ttlSeconds: 900", "ttlSeconds: 1200");
+    b.edit("ttlSeconds: 1000", "ttlSeconds: 1200");
     assert!(a.update(&b).starts_with("updated  section cache\n"));
     a.restore(&backup);
     assert_in_order(&b.try_update(&a, "").1, &["section cache, of which the inviting host has missed a change"]);
