@@ -47,7 +47,7 @@ change_a_setting() {
 }
 
 rotate_secrets() {
-  local step file
+  local step file member
   for step in 'rotate-key activate' 'rotate-key finish' 'rotate-certificate'; do
     run bindproxy "$step"
     expect_healthy "after $step" "${MEMBERS[@]}"
@@ -55,7 +55,9 @@ rotate_secrets() {
   for file in hash.key cluster.key cluster-ca.crt; do
     expect "$file is new" differs "$(on bindproxy3 cmp -s "/etc/bindproxy/$file" "/root/backup/$file" || echo differs)"
   done
-  expect 'all hosts have the same files, owners, and modes' "$(files_of bindproxy2)" "$(files_of bindproxy3)"
+  for member in "${MEMBERS[@]}"; do
+    expect "the service reads the new key file on $member" 'root:bindproxy 640' "$(on "$member" stat -c '%U:%G %a' /etc/bindproxy/previous-hash.key)"
+  done
   expect_service_user_check bindproxy
 }
 

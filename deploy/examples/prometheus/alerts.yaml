@@ -310,3 +310,11 @@ groups:
       summary: '{{ $labels.instance }} cannot write its state file, so a restart would lose recent password history'
       description: 'First: run `bindproxy status` to see the cause.'
       runbook_url: https://github.com/bindproxy/bindproxy/blob/main/docs/runbooks/BindProxyStateFileNotWritten.md
+  - alert: BindproxyClusterMemberProblem
+    expr: max by (job, bindproxy, member, problem) (bindproxy_cluster_member_problem) == 1
+    for: 30m
+    labels: {severity: warning}
+    annotations:
+      summary: 'The cluster member {{ $labels.member }} is {{ $labels.problem }}'
+      description: 'First: run `bindproxy status` on another member to see the cause.'
+      runbook_url: https://github.com/bindproxy/bindproxy/blob/main/docs/runbooks/BindProxyClusterMemberProblem.md

@@ -57,6 +57,8 @@ fn exercise(metrics: &Metrics, listeners: &[String], upstreams: &[String]) {
     metrics.relay("mail").received.inc();
     RelayResult::ALL.iter().for_each(|result| metrics.relay_target("mail", "mx1").attempt(*result));
     metrics.certificate_not_after("server", 2_000_000_000);
+    let problems = super::labels::MemberProblem::ALL.iter().map(|problem| ("other", *problem));
+    metrics.cluster().set_member_problems(problems);
     metrics.set_config("abc", 1_800_000_000);
     metrics.reload(true);
     metrics.reload(false);
@@ -79,8 +81,8 @@ fn four_listeners_and_four_upstreams_stay_under_650_series_and_all_exist_from_th
         later.iter().filter(|series| !series.starts_with("bindproxy_relay_") && !series.contains("rule=")).count();
     assert!(count < 650, "{count} series");
     let new: Vec<&String> = later.difference(&at_start).collect();
-    let expected =
-        |series: &&String| series.starts_with("bindproxy_config_info") || series.contains("certificate_not_after");
+    let open_labels = ["config_info", "certificate_not_after", "cluster_member_problem"];
+    let expected = |series: &&String| open_labels.iter().any(|name| series.starts_with(&format!("bindproxy_{name}")));
     assert!(new.iter().all(expected), "appeared late: {new:?}");
 }
 

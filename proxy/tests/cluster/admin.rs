@@ -15,10 +15,10 @@ impl Member {
         serde_json::from_str(&body).unwrap()
     }
 
-    fn flush(&self, name: &str) -> Value {
+    fn flush(&self, name: &str, expected: u16) -> Value {
         let (address, body) = (self.server.admin_address(), json!({ "name": name }));
         let (code, body) = scrape::post_as(address, "", "/api/v1/flush", &body).unwrap();
-        assert_eq!(code, 200, "{body}");
+        assert_eq!(code, expected, "{body}");
         serde_json::from_str(&body).unwrap()
     }
 }
@@ -59,7 +59,7 @@ async fn any_member_answers_for_all() {
     assert_eq!(hits, [3, 0, 2], "corp-2, corp-0, corp-1");
     assert_eq!(explained["missing"], json!([]));
 
-    let flushed = members[0].flush(ALICE);
+    let flushed = members[0].flush(ALICE, 200);
     assert_eq!(flushed["acknowledged"], json!(["corp-0", "corp-1", "corp-2"]));
     assert_eq!((&flushed["unreachable"], &flushed["removed"]), (&json!([]), &json!(1)));
     // A member that has acknowledged the flush has applied it, so the test does not wait.
@@ -73,9 +73,9 @@ async fn any_member_answers_for_all() {
     members.remove(2).stop();
     eventually("it is known to have left", || members[0].metric("bindproxy_cluster_peers{state=\"left\"}") == 1.0)
         .await;
-    let flushed = members[0].flush(alice["shortHash"].as_str().unwrap());
+    let flushed = members[0].flush(alice["shortHash"].as_str().unwrap(), 202);
     assert_eq!(flushed["acknowledged"], json!(["corp-0", "corp-1"]));
-    assert_eq!(flushed["unreachable"], json!([]), "it said goodbye");
+    assert_eq!(flushed["unreachable"], json!(["corp-2"]), "it is listed, and has not been removed");
     assert_eq!(members[1].entries(), 0);
     for member in members {
         member.stop();

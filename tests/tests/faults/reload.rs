@@ -154,7 +154,7 @@ fn a_certificate_is_renewed_while_a_configuration_is_refused() {
 }
 
 /// The hashing key is rotated in two steps: while the old one is named as the previous one, what
-/// was remembered under it is still answered; afterwards it is asked once more.
+/// was remembered under it is still answered; afterwards it is asked once more, unless it was repeated meanwhile.
 #[test]
 fn failures_last_as_long_as_their_hashing_key_is_configured() {
     let keys = tempfile::tempdir().expect("a directory for the keys");
@@ -168,17 +168,19 @@ fn failures_last_as_long_as_their_hashing_key_is_configured() {
     let proxy = configuration(&format!("keyFile: {}", key("old"))).start();
     let rotate = |fields: String| proxy.reconfigure(&configuration(&fields));
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
-    assert_eq!(directory.binds(ALICE), 1);
+    assert_eq!(login(&proxy.endpoint(), ALICE, "silent"), 49);
+    assert_eq!(directory.binds(ALICE), 2);
 
     rotate(format!("keyFile: {}, previousKeyFile: {}", key("new"), key("old")));
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
-    assert_eq!(directory.binds(ALICE), 1, "what the old key knows is still answered");
+    assert_eq!(directory.binds(ALICE), 2, "what the old key knows is still answered");
     assert_eq!(login(&proxy.endpoint(), ALICE, "another"), 49);
-    assert_eq!(directory.binds(ALICE), 2, "what is new is asked, and remembered under the new key");
+    assert_eq!(directory.binds(ALICE), 3, "what is new is asked, and remembered under the new key");
 
     rotate(format!("keyFile: {}", key("new")));
     assert_eq!(login(&proxy.endpoint(), ALICE, "another"), 49);
-    assert_eq!(directory.binds(ALICE), 2);
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
-    assert_eq!(directory.binds(ALICE), 3, "the old key is gone, and with it what only it knew");
+    assert_eq!(directory.binds(ALICE), 3);
+    assert_eq!(login(&proxy.endpoint(), ALICE, "silent"), 49);
+    assert_eq!(directory.binds(ALICE), 4, "the old key is gone, and with it what only it knew");
 }

@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     fn member(keys: &[u8], sections: &[(&str, &[u8])]) -> Fingerprints {
-        let key = |byte: &u8| HashKey::from_file_contents(format!("{byte:02x}").repeat(32).as_bytes()).unwrap();
+        let key = |byte: &u8| HashKey::from_file_contents(&[*byte, b'k'].repeat(16)).unwrap();
         Fingerprints { schema: 1, keyed: keys.iter().map(|byte| Keyed::of(&key(byte), sections)).collect() }
     }
 
