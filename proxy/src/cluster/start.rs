@@ -156,7 +156,7 @@ fn start_overview(overview: &Overview, settings: &Cluster, loaded: &Loaded, plac
     }
 }
 
-pub fn oversight(loaded: &Loaded) -> Oversight {
+fn oversight(loaded: &Loaded) -> Oversight {
     match loaded.config.cluster.as_ref().and_then(Cluster::peers) {
         // The operator gives this option to all its pods.
         _ if loaded.overrides.peers_service.is_some() => Oversight::Nothing,

@@ -36,7 +36,7 @@ use parking_lot::Mutex;
 pub use self::account_lock::AccountGuard;
 pub use self::attempt::{Attempt, Lookup, Presented, Ticket, await_equal};
 use self::failure_stats::FailureStats;
-pub use self::failure_stats::{Age, Date, Extent, MAX_EVENTS, Parcel, SavedCounts};
+pub use self::failure_stats::{Age, CountsId, Date, Extent, HandedOverCounts, MAX_EVENTS, Parcel, SavedCounts};
 pub use self::login_slots::{LoginSlots, SlotGuard, SlotRequest, await_slot};
 pub use self::password_change::PasswordChange;
 pub use self::reader_account::ReaderAccountCoordinator;

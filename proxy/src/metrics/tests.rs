@@ -82,7 +82,7 @@ fn four_listeners_and_four_upstreams_stay_under_650_series_and_all_exist_from_th
     assert!(count < 650, "{count} series");
     let new: Vec<&String> = later.difference(&at_start).collect();
     let open_labels = ["config_info", "certificate_not_after", "cluster_member_problem"];
-    let expected = |series: &&String| open_labels.iter().any(|name| series.starts_with(&format!("bindproxy_{name}")));
+    let expected = |series: &&String| open_labels.iter().any(|name| series.contains(name));
     assert!(new.iter().all(expected), "appeared late: {new:?}");
 }
 

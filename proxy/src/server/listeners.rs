@@ -73,7 +73,7 @@ pub(super) async fn open_when_joined(shared: Arc<Shared>, api: Arc<Api>, opening
         tracing::error!("the cluster thread does not respond, opening the listeners without it");
     }
     // During a bypass, this member would otherwise reject its first binds.
-    api.compare_members().await;
+    tokio::join!(api.compare_members(), shared.statistics.restore_saved_counts());
     if shared.status.is_draining() {
         return;
     }

@@ -54,7 +54,7 @@ impl MemberWatch {
         let is_pod = shared.overview.oversight() == Oversight::Nothing;
         let interval = if is_pod { INTERVAL_AMONG_PODS } else { COMPARISON_INTERVAL };
         let (mut peers, mut compared_at) = (Vec::new(), shared.clock.now());
-        let (mut was_bypassed, mut removed) = (false, shared.overview.removed_count());
+        let mut was_bypassed = false;
         loop {
             if let Some(cluster) = shared.gate.cluster() {
                 let connected: Vec<_> =
@@ -63,10 +63,6 @@ impl MemberWatch {
                     (peers, compared_at) = (connected, shared.clock.now());
                     api.compare_members().await;
                 }
-            }
-            // A removed member has taken its counts along.
-            if std::mem::replace(&mut removed, shared.overview.removed_count()) < removed {
-                shared.gate.note_lost_counts();
             }
             let remaining = shared.bypass.remaining(shared.clock.now());
             match (std::mem::replace(&mut was_bypassed, !remaining.is_zero()), was_bypassed) {

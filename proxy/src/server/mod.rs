@@ -40,7 +40,6 @@ use crate::clock::Clock;
 use crate::cluster;
 use crate::cluster::clock::ClusterClock;
 use crate::cluster::mesh::{Host, Process};
-use crate::cluster::overview::Oversight;
 use crate::cluster::roster::Peer;
 use crate::cluster::start::{Bound, ClusterError};
 use crate::cluster::waiter::Waiter;
@@ -116,11 +115,9 @@ impl Server {
         shared.configure_searches(&loaded.config, &settings::policy(loaded, &random_key).keys);
         shared.gate.sprays().configure(&loaded.config);
         let role = if membership.is_some() { Role::Member } else { Role::Single };
-        // Members from DNS come and go, so they pass their counts on instead.
-        let saves_counts = role == Role::Single || cluster::start::oversight(loaded) == Oversight::PresenceAndSettings;
         let member_watch = MemberWatch::open(&shared, &loaded.config);
         let (state_file, saved) =
-            StateFile::open(&loaded.config.cache, role, saves_counts, shared.gate.clone(), shared.status.clone());
+            StateFile::open(&loaded.config.cache, role, shared.gate.clone(), shared.status.clone());
         let settings = Arc::new(ArcSwap::from(first));
         let reloader =
             Arc::new(Reloader::new(shared.clone(), settings.clone(), relays.clone(), random_key, log, loaded));

@@ -26,6 +26,9 @@ impl Statistics {
                 self.gate.joint_lockouts().note_dropped(self.gate.time().now());
             }
             is_complete = self.send_parcels().await;
+            if let Some(counts) = self.gate.conclude_handover() {
+                self.announce(&Request::HandedOverCounts(counts)).await;
+            }
             if is_complete {
                 // This member may be the last one that knows of an earlier handover.
                 let earlier = Request::HandedOverRuns(self.gate.handed_over_runs());
@@ -37,6 +40,18 @@ impl Statistics {
             tracing::info!("statistics were handed over to another member");
         } else {
             tracing::info!("statistics handover is incomplete; reports will show the period they fully cover");
+        }
+    }
+
+    /// Adds the counts of this member's state file, unless it has handed them over since that file was written.
+    pub(crate) async fn restore_saved_counts(&self) {
+        let mut replies = Vec::new();
+        if let Some(request) = self.gate.saved_counts_id().map(Request::WereCountsHandedOver) {
+            replies = join_all(self.peers().iter().map(|peer| self.ask(peer, &request))).await;
+        }
+        // The file still says that its counts are final.
+        if self.gate.restore_counts(replies.contains(&Some(Reply::Yes))) {
+            self.gate.mark_dirty();
         }
     }
 
@@ -89,7 +104,14 @@ impl Statistics {
                     is_complete = false;
                 }
             }
-            let Some(other) = self.find_heir().await else { return false };
+            let Some(other) = self.find_heir().await else {
+                for request in requests.drain(next..) {
+                    if let Request::Parcel(parcel) = request {
+                        self.gate.take_back(parcel);
+                    }
+                }
+                return false;
+            };
             heir = other;
         }
         is_complete

@@ -8,7 +8,7 @@ use bindproxy_core::stats::joint::{Notice, Order, Snapshot};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::gate::{Age, Parcel};
+use crate::gate::{Age, CountsId, HandedOverCounts, Parcel};
 
 /// The first byte. The queries of the admin API are JSON, and never begin with it.
 const MARK: u8 = 0;
@@ -37,6 +37,10 @@ pub(super) enum Request {
     HandedOverRuns(Vec<NodeId>),
     /// Asks which of these runs have handed over.
     WhichHandedOver(Vec<NodeId>),
+    /// Releases up to 0.9.0 do not know this and the next request.
+    HandedOverCounts(HandedOverCounts),
+    /// Asks whether the counts in a state file are already with some member.
+    WereCountsHandedOver(CountsId),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

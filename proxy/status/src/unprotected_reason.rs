@@ -27,7 +27,7 @@ pub enum UnprotectedReason {
     UnrecognizedRejection,
     #[error("a cluster member has a different hashing key, so it shares no failures")]
     DifferentKey,
-    #[error("the cluster members differ in softLockout, so guesses at one of them can lock an account")]
+    #[error("only some cluster members have softLockout, so guesses at another can lock an account")]
     DifferentSoftLockout,
     #[error("a cluster member runs but cannot connect, so it shares no failures")]
     SeparatedMember,

@@ -3,8 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bindproxy_tests::cluster::Cluster;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::{ports, wait};
 
 use crate::expression::{Expression, Matcher};
@@ -44,15 +46,17 @@ impl Exported {
     }
 
     /// Asks the real proxy. Every series exists from the start, so nobody has to log in, and the directories need not be
-    /// there. Only the end of an upstream's certificate takes a handshake.
+    /// there. Only the end of an upstream's certificate takes a handshake, and a member's problem a missing member.
     fn by_the_proxy() -> Self {
         let nobody = Configuration::default().upstream("dc1", &Endpoint::tcp(ports::free_address()), "");
         let secured = nobody.clone().answering_when_down().start();
-        let proxy = nobody.upstream("dc2", &secured.ldaps(), "").start();
+        let files = Scratch::new("exported");
+        let member = Cluster::new(files.path(), "corp", 2).member(0);
+        let proxy = nobody.upstream("dc2", &secured.ldaps(), "").member(&member, "").start();
         Self::of_text(&wait::until("the first health check", wait::PATIENCE, || {
             let (status, text) = proxy.get("/metrics").expect("the admin port answers");
             assert_eq!(status, 200, "{text}");
-            text.contains("bindproxy_upstream_certificate").then_some(text)
+            ["upstream_certificate", "cluster_member_problem{"].iter().all(|name| text.contains(name)).then_some(text)
         }))
     }
 

@@ -22,7 +22,7 @@ impl Api {
         let now = Date::of(asked_at);
         let first = Day::of_unix(now.0).first_of(days);
         let begin = Date(u64::from(first.0) * 86_400);
-        let Answers { views, mut missing } =
+        let Answers { views, missing } =
             self.ask_all(&Query::Report { first, packed: true }, View::of(gate, first)).await;
         let lockout = gate.lockout();
         let policy = lockout.and_then(Lockout::policy);
@@ -37,7 +37,6 @@ impl Api {
 
         let mut devices = self.offenders_of_all(merge_offenders::MAX_PAIRS, Some(now.since(begin).as_secs())).await;
         // A member that is cut off has its share of the lockouts, and has not heard of the others' binds.
-        missing.extend(self.absent_members());
         let lacks_member = !missing.is_empty();
         devices.counted_since = None;
         devices.missing.extend(missing);

@@ -23,6 +23,7 @@ mod rotation;
 mod site;
 mod suitability;
 mod update;
+mod update_plan;
 mod yaml_edit;
 
 use std::io::Write;

@@ -16,7 +16,7 @@ use crate::cluster::overview::INVITED_MEMBERS_FILE;
 use crate::config::{self, Config, FilePurpose, HostPort, Overrides, read, read_bounded, text_file, visit_files};
 
 /// Stands for the folder on the new host.
-const ANY_FOLDER: &str = "/-";
+pub(super) const ANY_FOLDER: &str = "/-";
 
 pub(super) struct Portable {
     /// The configuration is last.
@@ -58,7 +58,7 @@ pub(super) fn parse(contents: &[u8], folder: &Path) -> Result<Config, config::Pr
     Ok(config::check(&layers, &Overrides::default(), |_, _| ())?.config)
 }
 
-/// Returns the configuration and the hashes of an invitation's files, or of the same files on a host.
+/// Returns the configuration and the hashes of an invitation's files.
 pub(super) fn contents(files: &[NewFile]) -> Result<(Config, Hashes), ClusterError> {
     let (main, others) = files.split_last().ok_or_else(|| ClusterError::Failed("there is no file".to_owned()))?;
     let config = parse(&main.contents, Path::new(ANY_FOLDER)).map_err(|it| ClusterError::Input(it.to_string()))?;

@@ -72,6 +72,8 @@ pub(super) enum Difference {
     Outdated,
     /// The hosts have no common record.
     Unknown,
+    /// It is incoming, but may be meant only for the inviting host.
+    OwnAddress,
 }
 
 impl Revisions {

@@ -19,6 +19,7 @@ use super::yaml_edit::{self, Field};
 use super::{founding, own_proxy};
 use crate::cli::Outcome;
 use crate::cli::init::output::{NewFile, Output, Secrecy};
+use crate::cli::init::quote;
 use crate::cluster::overview::fingerprints::{AUTHORITIES, CERTIFICATE, HASH_KEY};
 
 const PREVIOUS_KEY_FILE: &str = "previous-hash.key";
@@ -149,6 +150,13 @@ fn change_key(step: Step, site: &mut Site, changes: &mut FileChanges) -> Result<
     };
     let (active, accepted) = (file_changes::read(&current)?, file_changes::read(&previous)?);
     match step {
+        // That key may be the only way to the known-good passwords of users who are on holiday.
+        Step::Prepare if active != accepted => Err(ClusterError::Input(format!(
+            "a rotation is unfinished, because {0} has another key. Finish it on the host where it began. If you cannot, \
+             end it here and discard that key with `cat {1} >{0}`, and update the other members.",
+            quote::shell_path(&previous),
+            quote::shell_path(&current)
+        ))),
         Step::Prepare => changes.replace(&previous, founding::new_hash_key().as_bytes()),
         Step::Activate if active == accepted => Err(ClusterError::Input(format!(
             "{} no longer has the new key; delete bindproxy-rotate-key.json, and begin again",

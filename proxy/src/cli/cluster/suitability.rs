@@ -56,11 +56,7 @@ fn review_written_files(findings: &mut Vec<CheckFinding>, config: &Config) {
 
 /// This is only a warning, because applications may connect through another name, such as a load balancer's.
 fn uncovered_host(loaded: &Loaded, host: &str) -> Option<CheckFinding> {
-    let covers = |name: &String| match (name.strip_prefix("*."), host.split_once('.')) {
-        (Some(domain), Some((_, own_domain))) => addresses::is_same_host(domain, own_domain),
-        _ => addresses::is_same_host(name, host),
-    };
-    if loaded.config.server_tls.is_none() || loaded.material.server_names.iter().any(covers) {
+    if loaded.config.server_tls.is_none() || loaded.material.server_names.iter().any(|name| covers(name, host)) {
         return None;
     }
     let message = format!(
@@ -68,6 +64,14 @@ fn uncovered_host(loaded: &Loaded, host: &str) -> Option<CheckFinding> {
          the certificate and its key on this host"
     );
     Some(CheckFinding::warning("serverTLS.certificateFile".to_owned(), &message))
+}
+
+/// Returns true if `name` in a certificate is valid for `host`.
+pub(super) fn covers(name: &str, host: &str) -> bool {
+    match (name.strip_prefix("*."), host.split_once('.')) {
+        (Some(domain), Some((_, own_domain))) => addresses::is_same_host(domain, own_domain),
+        _ => addresses::is_same_host(name, host),
+    }
 }
 
 fn listening_addresses(config: &Config) -> Vec<(String, SocketAddr)> {

@@ -22,6 +22,8 @@ const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
 const STARTUP_LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
 /// The duration of this phase, from the start.
 const STARTUP_DURATION: Duration = Duration::from_secs(20);
+/// How long a starting member waits for a remembered one that neither answers nor refuses the connection.
+const WAIT_FOR_REMEMBERED: Duration = Duration::from_secs(1);
 /// The shortest interval, however many connections are lost at once.
 const MIN_LOOKUP_INTERVAL: Duration = Duration::from_millis(250);
 /// Answers are cached no longer than this, whatever their TTL, because members come and go within seconds.
@@ -71,7 +73,7 @@ pub(in crate::cluster) async fn run(mesh: Rc<Mesh>, places: Vec<PeerSource>) {
         if let Some(mut found) = sources.addresses().or_else(|| (!remembered.is_empty()).then(BTreeSet::new)) {
             remembered.retain(|address| found.insert(*address));
             mesh.plan.borrow_mut().set_services(sources.services());
-            mesh.plan.borrow_mut().set_remembered(remembered);
+            mesh.plan.borrow_mut().set_remembered(remembered, mesh.process_now().since(started) < WAIT_FOR_REMEMBERED);
             mesh.discovered(&found);
         }
         let is_first = mesh.is_joining() || mesh.process_now().since(started) < STARTUP_DURATION;

@@ -55,13 +55,15 @@ impl Fingerprints {
             ("cache", json!(cache)),
             ("directory", json!(directory)),
             ("lockoutPolicy", json!(config.lockout_policy)),
-            (SOFT_LOCKOUT, json!(config.soft_lockout)),
+            (SOFT_LOCKOUT, json!(config.soft_lockout.is_some())),
             ("spraying", json!(config.spraying)),
             ("cluster.coordination", json!(config.cluster.as_ref().map(|cluster| cluster.coordination))),
         ]
         .map(|(section, value)| (section, value.to_string()));
         let mut sections: Vec<(&str, &[u8])> = settings.iter().map(|(name, text)| (*name, text.as_bytes())).collect();
         sections.extend([(AUTHORITIES, &*files.authorities), (CERTIFICATE, &*files.certificate)]);
+        let soft_lockout = config.soft_lockout.as_ref().map(|options| json!(options).to_string());
+        sections.extend(soft_lockout.iter().map(|options| ("the options of softLockout", options.as_bytes())));
         if let Some(login) = &material.directory_login {
             sections.extend([(ACCOUNT, login.name.as_bytes()), (PASSWORD, login.password.expose())]);
         }
@@ -86,7 +88,8 @@ impl Fingerprints {
         }
         let common = self.keyed.iter().find_map(|own| Some((own, other.keyed.iter().find(|it| it.key == own.key)?)));
         let Some((own, theirs)) = common else { return Some(comparison) };
-        let differs = |section: &str| own.sections.get(section) != theirs.sections.get(section);
+        let differs =
+            |section: &str| theirs.sections.get(section).is_some_and(|it| own.sections.get(section) != Some(it));
         for section in own.sections.keys().filter(|section| differs(section)) {
             match section.as_str() {
                 // Each member may have a service account of its own.

@@ -173,10 +173,6 @@ impl KnownMembers {
         Self([(name.to_owned(), known.clone())].into())
     }
 
-    pub(super) fn removed_count(&self) -> usize {
-        self.0.values().filter(|known| known.is_removed()).count()
-    }
-
     /// Returns the addresses of the other members that have not been removed.
     pub(super) fn addresses(&self, own_name: &str) -> BTreeSet<SocketAddr> {
         let others = self.0.iter().filter(|(name, known)| *name != own_name && !known.is_removed());

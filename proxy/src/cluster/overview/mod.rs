@@ -97,10 +97,6 @@ impl Overview {
         self.0.lock().own.members.clone()
     }
 
-    pub fn removed_count(&self) -> usize {
-        self.0.lock().own.members.removed_count()
-    }
-
     pub fn merge(&self, members: KnownMembers) {
         let mut state = self.0.lock();
         if state.remembers() {

@@ -1,4 +1,4 @@
-//! Lets the statistics outlive the process: at another member, or in the state file.
+//! Lets the statistics outlive the process at another member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -22,8 +22,6 @@ use crate::metrics::{BindDecision, BindResult};
 /// These fit into one message, also with the longest names.
 const DEVICES_PER_PARCEL: usize = 200;
 const EVENTS_PER_PARCEL: usize = 4_096;
-/// A trial of five minutes, a week ago, must not pass for a week in shadow mode. So a longer pause is a gap.
-const MAX_PAUSE: Duration = Duration::from_secs(3_600);
 
 /// A part of the statistics of a member that leaves.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,28 +34,12 @@ pub enum Parcel {
 }
 
 /// The statistics that have no names.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct DailyCounts {
     days: Vec<(Day, Counts)>,
     events: Vec<(Day, Event, u64)>,
     missed_lockouts_until: Option<Tick>,
-}
-
-/// What a proxy keeps in its state file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct SavedCounts {
-    counts: DailyCounts,
-    since: Date,
-    /// `None` while the proxy runs, so that a crash shows as a gap.
-    stopped_at: Option<Date>,
-    /// The time of the write if no listener was in shadow mode. Releases up to 0.6.0 do not write it.
-    #[serde(default)]
-    shadow_since: Date,
-    /// When counts of the cluster were last lost for good.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    lost_at: Option<Date>,
 }
 
 /// How far back the statistics reach by this member's knowledge.
@@ -102,30 +84,11 @@ impl Gate {
         }
     }
 
-    /// Like [`Self::extent`], for the counts, which reach further back than the devices if they come from the state file.
-    pub fn extent_of_counts(&self) -> Extent {
-        let age = |date: Date| Age::of(self.clock.since_1970().saturating_sub(date.since_1970()));
-        let mut extent = self.extent();
-        extent.began = extent.began.max(self.failure_stats.restored_since.lock().map_or(Age(0), age));
-        if let Some(lost_at) = *self.failure_stats.counts_lost_at.lock() {
-            extent.note_gap(age(lost_at));
-        }
-        extent
-    }
-
-    pub fn keep_own_counts(&self, keeps: bool) {
-        self.failure_stats.keeps_counts.store(keeps, Ordering::Relaxed);
-    }
-
-    pub fn note_lost_counts(&self) {
-        *self.failure_stats.counts_lost_at.lock() = Some(Date::of(self.clock.since_1970()));
-    }
-
     /// Returns the time since which this process has all its counts, and knows of no gap.
     pub fn counted_since(&self) -> Date {
         let stats = &self.failure_stats;
         let lost_at = stats.continuity.lock().lost_at().unwrap_or(0);
-        stats.restored_since.lock().unwrap_or(Date::of(Duration::from_millis(stats.started.max(lost_at))))
+        stats.custody.lock().since.unwrap_or(Date::of(Duration::from_millis(stats.started.max(lost_at))))
     }
 
     pub fn note_members(&self, present: BTreeMap<NodeId, String>, leaving: BTreeSet<NodeId>) {
@@ -166,13 +129,9 @@ impl Gate {
     pub fn take_parcels(&self) -> Vec<Parcel> {
         let stats = &self.failure_stats;
         let now = self.time.now();
-        let (mut events, mut counts) = (EventLog::new(MAX_EVENTS), DailyCounts::default());
-        if !stats.keeps_counts.load(Ordering::Relaxed) {
-            std::mem::swap(&mut *stats.events.lock(), &mut events);
-            counts = self.daily_counts(events.unlisted());
-        }
+        let events = std::mem::replace(&mut *stats.events.lock(), EventLog::new(MAX_EVENTS));
         let ages = stats.continuity.lock().ages(self.unix_milliseconds());
-        let mut parcels = vec![Parcel::Counts(counts, ages)];
+        let mut parcels = vec![Parcel::Counts(self.daily_counts(events.unlisted()), ages)];
         stats.continuity.lock().note_loss(self.unix_milliseconds());
         stats.is_handed_over.store(true, Ordering::Relaxed);
         for listed in events.latest(self.first_kept_day()).chunks(EVENTS_PER_PARCEL) {
@@ -191,6 +150,18 @@ impl Gate {
         parcels
     }
 
+    /// Takes back parcels for which no heir was left, so that the state file keeps their counts.
+    pub fn take_back(&self, parcel: Parcel) {
+        match parcel {
+            Parcel::Counts(counts, _) => {
+                self.failure_stats.events.lock().add_unlisted(&counts.events);
+                self.failure_stats.is_handed_over.store(false, Ordering::Relaxed);
+            }
+            Parcel::Events(_) => self.inherit(parcel),
+            Parcel::Devices(_) | Parcel::Losses(_) => {}
+        }
+    }
+
     /// Returns true if a SASL login has failed. No table of devices has it, because its name is not seen.
     pub fn has_nameless_failures(&self) -> bool {
         self.metrics.bind_count(BindDecision::Sasl, BindResult::InvalidCredentials) > 0
@@ -199,6 +170,7 @@ impl Gate {
     pub fn inherit(&self, parcel: Parcel) {
         let stats = &self.failure_stats;
         let now = self.time.now();
+        self.mark_dirty();
         match parcel {
             Parcel::Counts(counts, ages) => {
                 self.add_counts(counts);
@@ -220,39 +192,16 @@ impl Gate {
         }
     }
 
-    /// `is_final` says that the proxy has answered its last bind.
-    pub fn save_counts(&self, is_final: bool) -> SavedCounts {
-        let events = self.failure_stats.events.lock().counts(self.first_kept_day());
-        let (stats, now) = (&self.failure_stats, self.clock.since_1970());
-        SavedCounts {
-            counts: self.daily_counts(events),
-            since: stats.restored_since.lock().unwrap_or(Date::of(Duration::from_millis(stats.started))),
-            stopped_at: is_final.then_some(Date::of(now)),
-            shadow_since: self.shadow_age().date(now),
-            lost_at: *stats.counts_lost_at.lock(),
-        }
-    }
-
-    pub fn restore_counts(&self, SavedCounts { counts, since, stopped_at, shadow_since, lost_at }: SavedCounts) {
-        self.add_counts(counts);
-        let now = self.clock.since_1970();
-        *self.failure_stats.counts_lost_at.lock() = if stopped_at.is_some() { lost_at } else { Some(Date::of(now)) };
-        if stopped_at.is_some_and(|stopped| Date::of(now).since(stopped) <= MAX_PAUSE) {
-            self.inherit_shadow_age(Age::of(now.saturating_sub(shadow_since.since_1970())));
-            *self.failure_stats.restored_since.lock() = Some(since);
-        }
-    }
-
-    fn first_kept_day(&self) -> Day {
+    pub(super) fn first_kept_day(&self) -> Day {
         Day::of_unix(self.failure_stats.unix(self.clock.now())).first_of(MAX_DAYS as u32)
     }
 
-    fn daily_counts(&self, events: Vec<(Day, Event, u64)>) -> DailyCounts {
+    pub(super) fn daily_counts(&self, events: Vec<(Day, Event, u64)>) -> DailyCounts {
         let days = self.days(self.first_kept_day());
         DailyCounts { days, events, missed_lockouts_until: self.missed_lockouts_until() }
     }
 
-    fn add_counts(&self, DailyCounts { days, events, missed_lockouts_until }: DailyCounts) {
+    pub(super) fn add_counts(&self, DailyCounts { days, events, missed_lockouts_until }: DailyCounts) {
         for (day, counts) in days {
             self.failure_stats.inherited_days.lock().add(day, counts);
         }

@@ -2,6 +2,7 @@
 
 mod inheritance;
 mod lockouts;
+mod saved_counts;
 mod shadow_period;
 mod times;
 
@@ -22,7 +23,9 @@ use bindproxy_core::store::{NameKey, Source};
 use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
-pub use self::inheritance::{Extent, Parcel, SavedCounts};
+pub use self::inheritance::{Extent, Parcel};
+use self::saved_counts::Custody;
+pub use self::saved_counts::{CountsId, HandedOverCounts, SavedCounts};
 pub use self::times::{Age, Date};
 use super::Gate;
 use crate::clock::Clock;
@@ -47,13 +50,7 @@ pub(super) struct FailureStats {
     policy: ArcSwapOption<Lockout>,
     events: Mutex<EventLog>,
     continuity: Mutex<Continuity>,
-    /// The start of the counts that came from the state file, which has no devices.
-    restored_since: Mutex<Option<Date>>,
-    /// When counts were last lost for good: in a crash of this member, or with a member that was removed.
-    counts_lost_at: Mutex<Option<Date>>,
-    /// True if the counts stay in the state file when this member leaves. If another member got them too, a restart or a
-    /// restored backup would count them twice.
-    keeps_counts: AtomicBool,
+    custody: Mutex<Custody>,
     /// In milliseconds since 1970. `None` while no listener is in shadow mode.
     shadow_began: Mutex<Option<u64>>,
     /// Another member has the statistics now. They stay here only for the last audit events.
@@ -77,9 +74,7 @@ impl FailureStats {
             inherited_days: Mutex::default(),
             joint_lockouts: JointLockouts::default(),
             continuity: Mutex::new(Continuity::new(started)),
-            restored_since: Mutex::default(),
-            counts_lost_at: Mutex::default(),
-            keeps_counts: AtomicBool::new(false),
+            custody: Mutex::new(Custody::new()),
             shadow_began: Mutex::new(Some(started)),
             is_handed_over: AtomicBool::new(false),
             started,
@@ -191,7 +186,7 @@ impl Gate {
 
     /// Returns the counts from the day `first` on.
     pub fn days(&self, first: Day) -> Vec<(Day, Counts)> {
-        if self.failure_stats.is_handed_over() && !self.failure_stats.keeps_counts.load(Ordering::Relaxed) {
+        if self.failure_stats.is_handed_over() {
             return Vec::new();
         }
         let mut sum = self.failure_stats.inherited_days.lock().clone();

@@ -2,8 +2,8 @@
 //!
 //! The file on the disk has no hash of a known-good password. The complete state is in a copy in memory.
 //!
-//! A single proxy restores the file at once. A member hands it to its node, which restores it when it joins. A single
-//! proxy and a member with static discovery keep their own counts by day in it too.
+//! A single proxy restores the file at once. A member hands it to its node, which restores it when it joins. The file also
+//! has the counts by day.
 
 mod backoff;
 mod encrypt;
@@ -62,7 +62,6 @@ enum WriteError {
 
 pub(super) struct StateFile {
     role: Role,
-    saves_counts: bool,
     gate: Arc<Gate>,
     status: Arc<Status>,
     /// Locked during a whole write, so that the final write at shutdown waits for a periodic one that is still running.
@@ -89,21 +88,19 @@ impl StateFile {
     pub(super) fn open(
         cache: &Cache,
         role: Role,
-        saves_counts: bool,
         gate: Arc<Gate>,
         status: Arc<Status>,
     ) -> (Arc<Self>, Vec<Restorable>) {
-        let file = Arc::new(Self { role, saves_counts, gate, status, taken_over: Mutex::default() });
+        let file = Arc::new(Self { role, gate, status, taken_over: Mutex::default() });
         file.update(cache, Urgency::Change);
         // Only at the start: a reload that goes back to an earlier path would add this run's own counts.
         let counts = file.taken_over.lock().as_mut().and_then(|taken| taken.counts.take());
-        if let Some(counts) = counts.filter(|_| saves_counts) {
-            file.gate.restore_counts(counts);
+        if let Some(counts) = counts {
+            file.gate.hold_saved_counts(counts);
+        }
+        if role == Role::Single && file.gate.restore_counts(false) {
             // The file still says that its counts are final. After a crash, the next run would take them for complete.
-            match role {
-                Role::Single => file.write_counts(cache, false),
-                Role::Member => file.gate.mark_dirty(),
-            }
+            file.write_counts(cache, false);
         }
         let saved = file.taken_over.lock().as_mut().map(|taken| std::mem::take(&mut taken.saved)).unwrap_or_default();
         let time = file.gate.time();
@@ -121,7 +118,7 @@ impl StateFile {
             self.gate.mark_dirty();
         }
         self.update(cache, Urgency::Refresh);
-        if self.saves_counts && !self.is_joining() {
+        if !self.is_joining() {
             self.write_counts(cache, true);
         }
     }
@@ -195,7 +192,6 @@ impl StateFile {
     /// in the status. Returns the urgency of the write, if one was attempted.
     fn update(&self, cache: &Cache, least: Urgency) -> Option<Urgency> {
         let mut taken_over = self.taken_over.lock();
-        self.gate.keep_own_counts(self.saves_counts && cache.state_file.is_some());
         let (Some(path), Some(key_file)) = (&cache.state_file, &cache.key_file) else {
             Self::release(&mut taken_over);
             self.gate.metrics().state_file_failing(false);
@@ -354,7 +350,7 @@ impl StateFile {
             );
         }
         taken.lacks_copy = copy.is_err();
-        let counts = || self.saves_counts.then(|| self.gate.save_counts(is_final));
+        let counts = || Some(self.gate.save_counts(is_final));
         let reduced = parts().map(|part| cache.without_secrets(part));
         let fill = |file: &File| format::write(reduced, Extent::WithoutSecrets, counts, key.expose(), nonce, file);
         files::replace(&taken.path, fill).inspect_err(|_| drop(copy.as_ref().map(std::fs::remove_file)))?;

@@ -33,6 +33,20 @@ fn soft_lockout_that_one_host_lacks_is_named_and_ends_the_verdict_of_all() {
 }
 
 #[test]
+fn a_host_that_lists_only_itself_does_not_wait_for_the_members_that_it_remembers() {
+    let [a, b] = hosts(Slapd::shared(), "");
+    for host in [&a, &b] {
+        host.edit(&format!(", \"{}\"]", b.cluster), "]");
+    }
+    let running = start_all([&a, &b]);
+    a.must("status");
+    running.into_iter().for_each(|member| member.stop());
+    let _first = a.start_member();
+    a.wait_for_warning("the member b at ");
+    a.wait_for_gauge("bindproxy_cluster_joined", &[("complete", "true")], 1.0);
+}
+
+#[test]
 fn hosts_that_each_have_their_own_new_key_are_reported() {
     let [a, b] = hosts(Slapd::shared(), "");
     for host in [&a, &b] {
@@ -147,11 +161,11 @@ fn counts_survive_the_second_host_and_a_stop_of_all_and_are_never_doubled() {
     fail(&b, 4);
     assert_eq!([&a, &b].map(counted), [7, 7]);
     second.stop();
-    let backup = b.files();
-    assert_eq!((counted(&a), &a.api("report")["atLeast"]), (3, &true.into()));
+    assert_eq!(counted(&a), 7);
     first.stop();
+    let backup = a.files();
 
-    let [_first, second] = start_all([&a, &b]);
+    let [first, second] = start_all([&a, &b]);
     assert_eq!([&a, &b].map(counted), [7, 7]);
     let seconds = |date: &serde_json::Value| {
         let format = time::format_description::well_known::Rfc3339;
@@ -159,11 +173,29 @@ fn counts_survive_the_second_host_and_a_stop_of_all_and_are_never_doubled() {
     };
     // Ages travel between the members, and are rounded to seconds.
     assert!((seconds(&b.api("report")["countedSince"]) - seconds(&since)).abs() <= 1);
-    second.stop();
-    b.restore(&backup);
-    let _second = b.start_member();
-    b.wait_for_peers(1.0);
+    first.stop();
+    a.restore(&backup);
+    let first = a.start_member();
+    a.wait_for_peers(1.0);
     assert_eq!([&a, &b].map(counted), [7, 7]);
+
+    // Both leave at once, so that neither may find an heir.
+    fail(&a, 1);
+    std::thread::scope(|scope| {
+        [first, second].map(|member| scope.spawn(|| member.stop())).map(|it| it.join().unwrap())
+    });
+    let [first, second] = start_all([&a, &b]);
+    assert_eq!([&a, &b].map(counted), [8, 8]);
+
+    // Containers without a volume are replaced one at a time.
+    let mut replacements = Vec::new();
+    for (host, member) in [(&a, first), (&b, second)] {
+        member.stop();
+        std::fs::remove_file(host.folder.join("state")).unwrap();
+        replacements.push(host.start_member());
+        [&a, &b].map(|host| host.wait_for_peers(1.0));
+    }
+    assert_eq!([&a, &b].map(counted), [8, 8]);
 }
 
 #[cfg(feature = "slow")]

@@ -1,8 +1,11 @@
 //! `bindproxy cluster join --update`, and the rotations that it distributes.
 
+use std::process::Command;
+
 use bindproxy::codec::code::INVALID_CREDENTIALS;
-use bindproxy_tests::ports;
+use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::{ports, process};
 
 use super::site::{hosts, start_all};
 use super::{BAD_INPUT, FAULT, FILE, Host, REVISIONS, assert_in_order};
@@ -38,6 +41,57 @@ fn a_change_on_the_updated_host_is_kept_or_named_but_never_overwritten_silently(
     std::fs::remove_file(b.folder.join(REVISIONS)).unwrap();
     assert_in_order(&b.try_update(&a, "").1, &["section cache, for which no earlier update"]);
     assert_in_order(&Host::empty().try_update(&a, "").1, &["omit --update"]);
+}
+
+#[test]
+fn a_host_keeps_its_own_certificate_name_addresses_and_comments() {
+    let [a, b] = hosts(Slapd::shared(), "");
+    let own_certificate = |host: &Host, name: &str| {
+        let options = format!(
+            "req -x509 -newkey ed25519 -nodes -keyout server.key -out server.crt -subj /CN=proxy -addext \
+             subjectAltName=DNS:{name} -addext basicConstraints=CA:FALSE"
+        );
+        process::run(Command::new("openssl").args(options.split(' ')).current_dir(host.folder.path()));
+    };
+    own_certificate(&a, "a.example.org");
+    a.edit("admin:", "serverTLS: {certificateFile: server.crt, keyFile: server.key}\nadmin:");
+    b.update(&a);
+    own_certificate(&b, "b.example.org");
+    b.edit("admin:", "# A comment\nadmin:");
+    let commented = b.read(FILE);
+    for (host, from) in [(&a, &b), (&b, &a)] {
+        own_certificate(from, if from.admin == a.admin { "a.example.org" } else { "b.example.org" });
+        let key = host.read("server.key");
+        assert_in_order(&host.update(from), &["kept     file server.crt, because", "kept     file server.key"]);
+        assert_eq!(host.read("server.key"), key);
+    }
+    assert_eq!(b.read(FILE), commented);
+
+    a.edit(&a.listener.to_string(), &ports::free_address().to_string());
+    assert_in_order(&b.try_update(&a, "").1, &["section listeners, which has this host's addresses"]);
+    a.edit("  name: bindproxy\n", "  name: bindproxy\n  nodeName: a\n");
+    b.folder.write("own.yaml", "{}");
+    assert_in_order(
+        &b.try_update(&a, " --overwrite").1,
+        &["the other host's cluster.nodeName", "previous files remain"],
+    );
+}
+
+#[test]
+fn a_file_that_the_host_reads_from_another_folder_is_not_reported_as_updated() {
+    let (a, b, elsewhere) = (Host::in_front_of(Slapd::shared(), ""), Host::empty(), Scratch::new("elsewhere"));
+    let token = elsewhere.write("token", "the-first-token-of-this-cluster");
+    a.edit("admin: {", &format!("admin: {{tokenFile: {}, ", token.display()));
+    b.joined(&a.invite(&b));
+    a.name("a");
+    assert!(a.update(&b).starts_with("kept     section admin,"));
+    b.folder.write("token", "the-second-token-of-this-cluster");
+    let (code, output) = a.try_update(&b, "");
+    assert!(
+        code == BAD_INPUT && output.contains(&format!("{}, which is outside the folder", token.display())),
+        "{output}"
+    );
+    assert!(!a.files().contains_key("token"));
 }
 
 #[test]
@@ -92,6 +146,9 @@ fn a_rotation_waits_for_every_member_and_an_old_password_fails_once_throughout()
             assert!(code == FAULT && output.contains("c lacks the last update"), "{command} {next}: {output}");
             try_old_passwords(if step == "activate" { &c } else { &a });
             c.update(&a);
+            if command.ends_with("key") && step == "activate" {
+                assert_in_order(&b.ask("cluster rotate-key prepare").1, &["a rotation is unfinished"]);
+            }
             try_old_passwords(&b);
         }
     }

@@ -135,6 +135,8 @@ pub struct DialPlan {
     services: BTreeSet<SocketAddr>,
     /// The addresses that count as listed only because a member was met there before.
     remembered: BTreeSet<SocketAddr>,
+    /// True once a starting member no longer waits for those.
+    ignores_remembered: bool,
     /// The attempts of this process that have ended with [`Failure::Hairpin`].
     hairpins: u32,
 }
@@ -166,8 +168,9 @@ impl DialPlan {
         self.services = services;
     }
 
-    pub fn set_remembered(&mut self, remembered: BTreeSet<SocketAddr>) {
+    pub fn set_remembered(&mut self, remembered: BTreeSet<SocketAddr>, is_waited_for: bool) {
         self.remembered = remembered;
+        self.ignores_remembered = !is_waited_for;
     }
 
     /// Returns the member or the failure that the last attempt has found at each address.
@@ -372,7 +375,12 @@ impl DialPlan {
         let may_lead_to_one = |entry: &&AddressState| {
             entry.leads_to_member() || (entry.failure == Some(Failure::Hairpin) && self.may_have_missed_others())
         };
-        self.addresses.values().filter(may_lead_to_one).count()
+        // A host that lists only itself must start at once while the others are down.
+        let is_given_up = |(address, entry): &(&SocketAddr, &AddressState)| {
+            let is_reached = matches!(entry.state, State::Linked(_)) || entry.calls > 0;
+            self.remembered.contains(address) && !is_reached && (self.ignores_remembered || entry.failure.is_some())
+        };
+        self.addresses.iter().filter(|it| !is_given_up(it)).map(|(_, entry)| entry).filter(may_lead_to_one).count()
     }
 
     /// Returns the number of other members that should be connected. A Service that does not answer is no sign of one:

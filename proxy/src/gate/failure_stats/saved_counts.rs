@@ -1,0 +1,176 @@
+//! Keeps the counts by day in the state file.
+//!
+//! A member that leaves hands its counts over, and saves them only if no other member stays. A backup of its file, or the
+//! file after a crash during the handover, still has them. So counts have an ID, and the members remember the IDs that were
+//! handed over.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use rand::RngExt as _;
+use serde::{Deserialize, Serialize};
+
+use super::inheritance::{DailyCounts, Extent};
+use super::times::{Age, Date};
+use crate::gate::Gate;
+
+/// A trial of five minutes, a week ago, must not pass for a week in shadow mode. So a longer pause is a gap.
+const MAX_PAUSE: Duration = Duration::from_secs(3_600);
+/// Enough for 30 members that each restart weekly, during the month that the counts cover.
+const MAX_HANDED_OVER: usize = 256;
+
+/// Random. It stays with a member's counts through its restarts, until they are handed over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CountsId(u64);
+
+/// What a proxy keeps in its state file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct SavedCounts {
+    counts: DailyCounts,
+    since: Date,
+    /// `None` while the proxy runs, so that a crash shows as a gap.
+    stopped_at: Option<Date>,
+    /// The time of the write if no listener was in shadow mode. Releases up to 0.6.0 do not write it.
+    #[serde(default)]
+    shadow_since: Date,
+    /// Releases up to 0.9.0 do not write this and the next two fields.
+    #[serde(default)]
+    id: Option<CountsId>,
+    #[serde(default)]
+    handed_over: VecDeque<CountsId>,
+    #[serde(default)]
+    crashed_at: Option<Date>,
+}
+
+/// What a member tells all others after it has handed over its counts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HandedOverCounts {
+    /// The latest first.
+    ids: VecDeque<CountsId>,
+    since: Option<Age>,
+    crashed: Option<Age>,
+}
+
+pub(super) struct Custody {
+    id: CountsId,
+    /// The latest first.
+    handed_over: VecDeque<CountsId>,
+    /// The start of the counts that came from a state file, which has no devices.
+    pub(super) since: Option<Date>,
+    /// The start after the last crash, which has lost the counts since the last write.
+    crashed_at: Option<Date>,
+    /// Read from the file, and not restored yet.
+    saved: Option<SavedCounts>,
+}
+
+impl Custody {
+    pub(super) fn new() -> Self {
+        Self {
+            id: CountsId(rand::rng().random()),
+            handed_over: VecDeque::new(),
+            since: None,
+            crashed_at: None,
+            saved: None,
+        }
+    }
+
+    fn add(&mut self, mut ids: VecDeque<CountsId>, since: Option<Date>, crashed_at: Option<Date>) {
+        ids.truncate(MAX_HANDED_OVER);
+        for id in ids.into_iter().rev() {
+            if !self.handed_over.contains(&id) {
+                self.handed_over.push_front(id);
+            }
+        }
+        self.handed_over.truncate(MAX_HANDED_OVER);
+        self.since = self.since.into_iter().chain(since).min();
+        self.crashed_at = self.crashed_at.max(crashed_at);
+    }
+}
+
+impl Gate {
+    /// Like [`Self::extent`], for the counts, which reach further back than the devices if they come from a state file.
+    pub fn extent_of_counts(&self) -> Extent {
+        let mut extent = self.extent();
+        let custody = self.failure_stats.custody.lock();
+        extent.began = extent.began.max(custody.since.map_or(Age(0), |since| self.age_of(since)));
+        custody.crashed_at.inspect(|at| extent.note_gap(self.age_of(*at)));
+        extent
+    }
+
+    fn age_of(&self, date: Date) -> Age {
+        Age::of(self.clock.since_1970().saturating_sub(date.since_1970()))
+    }
+
+    /// Keeps the counts of the state file until [`Self::restore_counts`].
+    pub fn hold_saved_counts(&self, saved: SavedCounts) {
+        self.failure_stats.custody.lock().saved = Some(saved);
+    }
+
+    pub fn saved_counts_id(&self) -> Option<CountsId> {
+        self.failure_stats.custody.lock().saved.as_ref()?.id
+    }
+
+    /// Adds the counts of the state file, unless another member has them already. Returns false if there were none.
+    pub fn restore_counts(&self, were_handed_over: bool) -> bool {
+        let mut custody = self.failure_stats.custody.lock();
+        let Some(saved) = custody.saved.take() else { return false };
+        let SavedCounts { counts, since, stopped_at, shadow_since, id, handed_over, crashed_at } = saved;
+        if were_handed_over {
+            custody.add(id.into_iter().chain(handed_over).collect(), None, None);
+            return true;
+        }
+        let now = Date::of(self.clock.since_1970());
+        let is_continued = stopped_at.is_some_and(|stopped| now.since(stopped) <= MAX_PAUSE);
+        custody.id = id.unwrap_or(custody.id);
+        custody.add(
+            handed_over,
+            is_continued.then_some(since),
+            if stopped_at.is_some() { crashed_at } else { Some(now) },
+        );
+        self.add_counts(counts);
+        if is_continued {
+            self.inherit_shadow_age(self.age_of(shadow_since));
+        }
+        true
+    }
+
+    /// `is_final` says that the proxy has answered its last bind.
+    pub fn save_counts(&self, is_final: bool) -> SavedCounts {
+        let (stats, now) = (&self.failure_stats, self.clock.since_1970());
+        let custody = stats.custody.lock();
+        if let Some(saved) = &custody.saved {
+            return saved.clone();
+        }
+        let began = Date::of(Duration::from_millis(stats.continuity.lock().began()));
+        let events = stats.events.lock().counts(self.first_kept_day());
+        SavedCounts {
+            counts: self.daily_counts(events),
+            since: if stats.is_handed_over() { Date::of(now) } else { began.min(custody.since.unwrap_or(began)) },
+            stopped_at: is_final.then_some(Date::of(now)),
+            shadow_since: self.shadow_age().date(now),
+            id: Some(custody.id),
+            handed_over: custody.handed_over.clone(),
+            crashed_at: custody.crashed_at,
+        }
+    }
+
+    /// Ends the ID of the counts if another member has taken them, and returns what the others must know.
+    pub fn conclude_handover(&self) -> Option<HandedOverCounts> {
+        let mut custody = self.failure_stats.is_handed_over().then(|| self.failure_stats.custody.lock())?;
+        let id = std::mem::replace(&mut custody.id, Custody::new().id);
+        custody.add([id].into(), None, None);
+        let [since, crashed] = [custody.since, custody.crashed_at].map(|date| date.map(|date| self.age_of(date)));
+        Some(HandedOverCounts { ids: custody.handed_over.clone(), since, crashed })
+    }
+
+    pub fn note_handed_over_counts(&self, HandedOverCounts { ids, since, crashed }: HandedOverCounts) {
+        let [since, crashed] = [since, crashed].map(|age| age.map(|age| age.date(self.clock.since_1970())));
+        self.failure_stats.custody.lock().add(ids, since, crashed);
+        self.mark_dirty();
+    }
+
+    pub fn were_counts_handed_over(&self, id: CountsId) -> bool {
+        self.failure_stats.custody.lock().handed_over.contains(&id)
+    }
+}
