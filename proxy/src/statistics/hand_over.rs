@@ -7,8 +7,9 @@ use bindproxy_core::cluster::message::NodeId;
 use futures_util::future::{join, join_all, select_ok};
 
 use super::Statistics;
-use super::message::{Reply, Request};
+use super::message::{self, Reply, Request};
 use crate::cluster::roster::Peer;
+use crate::gate::Parcel;
 
 const POLL: Duration = Duration::from_millis(50);
 
@@ -91,7 +92,7 @@ impl Statistics {
         let mut is_complete = true;
         let mut next = 0;
         while let Some(request) = requests.get(next) {
-            match self.ask(&heir, request).await {
+            match self.deliver(&heir, request).await {
                 Some(Reply::Yes) => {
                     next += 1;
                     continue;
@@ -115,6 +116,20 @@ impl Statistics {
             heir = other;
         }
         is_complete
+    }
+
+    /// Counts without a reply stay here too. If the heir has taken them after all, their ID shows that at the next start.
+    async fn deliver(&self, heir: &Peer, request: &Request) -> Option<Reply> {
+        let Request::Parcel(parcel @ Parcel::Counts(..)) = request else { return self.ask(heir, request).await };
+        let Some(reply) = self.exchange(heir, &Request::Counts(parcel.clone(), self.gate.counts_id())).await else {
+            self.gate.take_back(parcel.clone());
+            return None;
+        };
+        match message::decoded(&reply) {
+            Some(reply) => Some(reply),
+            // Releases up to 0.9.0 reply with an error.
+            None => self.ask(heir, request).await,
+        }
     }
 
     /// Returns the member that agrees first, which is never one that hangs.

@@ -37,10 +37,12 @@ pub(super) enum Request {
     HandedOverRuns(Vec<NodeId>),
     /// Asks which of these runs have handed over.
     WhichHandedOver(Vec<NodeId>),
-    /// Releases up to 0.9.0 do not know this and the next request.
+    /// Releases up to 0.9.0 do not know this and the next two requests.
     HandedOverCounts(HandedOverCounts),
     /// Asks whether the counts in a state file are already with some member.
     WereCountsHandedOver(CountsId),
+    /// The parcel with the counts. The heir notes their ID in the same step as it takes them.
+    Counts(Parcel, CountsId),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

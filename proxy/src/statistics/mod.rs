@@ -62,11 +62,17 @@ impl Statistics {
                 return Reply::HandedOverRuns(known);
             }
             Request::WatchesLocks if state.reported_locks.is_none() => return Reply::No,
-            Request::Stays | Request::Parcel(_) | Request::Locks(_) if state.is_leaving => return Reply::No,
+            Request::Stays | Request::Parcel(_) | Request::Counts(..) | Request::Locks(_) if state.is_leaving => {
+                return Reply::No;
+            }
             Request::WereCountsHandedOver(id) if !self.gate.were_counts_handed_over(id) => return Reply::No,
             Request::Stays | Request::WatchesLocks | Request::WereCountsHandedOver(_) => {}
             Request::HandedOverCounts(counts) => self.gate.note_handed_over_counts(counts),
             Request::Binds(notices) => joint.receive(notices),
+            Request::Counts(parcel, id) => {
+                self.gate.note_handed_over_id(id);
+                self.gate.inherit(parcel);
+            }
             Request::Parcel(parcel) => self.gate.inherit(parcel),
             Request::Locks(locks) => state.reported_locks.get_or_insert_default().inherit(locks),
             Request::HandedOver(run) => self.gate.note_handed_over(run),

@@ -170,6 +170,14 @@ impl Gate {
         self.mark_dirty();
     }
 
+    pub fn counts_id(&self) -> CountsId {
+        self.failure_stats.custody.lock().id
+    }
+
+    pub fn note_handed_over_id(&self, id: CountsId) {
+        self.failure_stats.custody.lock().add([id].into(), None, None);
+    }
+
     pub fn were_counts_handed_over(&self, id: CountsId) -> bool {
         self.failure_stats.custody.lock().handed_over.contains(&id)
     }

@@ -181,6 +181,7 @@ fn counts_survive_the_second_host_and_a_stop_of_all_and_are_never_doubled() {
 
     // Both leave at once, so that neither may find an heir.
     fail(&a, 1);
+    assert_eq!([&a, &b].map(counted), [8, 8]);
     std::thread::scope(|scope| {
         [first, second].map(|member| scope.spawn(|| member.stop())).map(|it| it.join().unwrap())
     });

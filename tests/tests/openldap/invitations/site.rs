@@ -100,6 +100,7 @@ impl Host {
     }
 
     pub(super) fn wait_for_warning(&self, part: &str) {
+        wait::until_true("the admin port", PATIENCE, || scrape::get(self.admin, "/livez").is_some());
         wait::until_true(part, 3 * PATIENCE, || self.warnings().iter().any(|warning| warning.contains(part)));
     }
 
