@@ -199,13 +199,13 @@ fn counts_survive_the_second_host_and_a_stop_of_all_and_are_never_doubled() {
     assert_eq!([&a, &b].map(counted), [8, 8]);
 }
 
-#[cfg(feature = "slow")]
 mod slow {
     use bindproxy_tests::releases;
 
     use super::*;
 
     #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_rolling_update_from_the_previous_release_shows_no_warning_and_a_bypass_names_its_members() {
         let [a, b, c] = hosts(Slapd::shared(), "");
         let all = [&a, &b, &c];
