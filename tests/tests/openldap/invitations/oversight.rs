@@ -194,7 +194,7 @@ fn counts_survive_the_second_host_and_a_stop_of_all_and_are_never_doubled() {
         member.stop();
         std::fs::remove_file(host.folder.join("state")).unwrap();
         replacements.push(host.start_member());
-        [&a, &b].map(|host| host.wait_for_peers(1.0));
+        [&a, &b].into_iter().for_each(|host| host.wait_for_peers(1.0));
     }
     assert_eq!([&a, &b].map(counted), [8, 8]);
 }
