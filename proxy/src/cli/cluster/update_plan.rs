@@ -51,12 +51,17 @@ pub(super) fn plan(
     }
     let mut plan = Plan::default();
     let sent_names = trial_load(invitation, output)?.material.server_names;
-    if running
-        .is_some_and(|it| needs_own_certificate(&it.material.server_names, &sent_names, &invitation.manifest.host))
-    {
+    let own_names = running.map_or(&[][..], |it| &it.material.server_names);
+    let covers_host = |names: &[String]| names.iter().any(|name| suitability::covers(name, &invitation.manifest.host));
+    if !covers_host(&sent_names) && own_names.iter().any(|name| !sent_names.contains(name)) {
         for name in ["serverTLS.certificateFile", "serverTLS.keyFile"].iter().filter_map(|field| names.get(*field)) {
-            differences.retain(|(part, _)| *part != Part::File(name.clone()));
-            plan.kept.push((Part::File(name.clone()), "because the other host's certificate is for other names"));
+            let file = Part::File(name.clone());
+            if covers_host(own_names) {
+                differences.retain(|(part, _)| *part != file);
+                plan.kept.push((file, "because the other host's certificate does not cover this host"));
+            } else {
+                mark_own(&file, &mut differences);
+            }
         }
     }
     let sections = || differences.iter().filter(|(part, _)| matches!(part, Part::Section(_)));
@@ -83,7 +88,9 @@ pub(super) fn plan(
             (Difference::Unknown, _) => {
                 conflicts.push(format!("{part}, for which no earlier update tells who changed it"))
             }
-            (Difference::OwnAddress, _) => conflicts.push(format!("{part}, which has this host's addresses or name")),
+            (Difference::OwnAddress, _) => {
+                conflicts.push(format!("{part}, which has addresses or names that the other host's lacks"))
+            }
         }
     }
     if !overwrite && !conflicts.is_empty() {
@@ -148,9 +155,8 @@ fn mark_own_addresses(own: &Config, sent: &Config, differences: &mut Vec<(Part, 
         ("statusPage", page(own).zip(page(sent)).is_some_and(|(own, sent)| own != sent)),
         ("cluster", name(own) != name(sent)),
     ] {
-        let found = differences.iter_mut().find(|(part, _)| *part == Part::Section(section.to_owned()));
-        if let Some((_, difference @ Difference::Incoming)) = found.filter(|_| differs) {
-            *difference = Difference::OwnAddress;
+        if differs {
+            mark_own(&Part::Section(section.to_owned()), differences);
         }
     }
     let address = |it: &Config| it.cluster.as_ref().map(|cluster| cluster.address);
@@ -159,9 +165,10 @@ fn mark_own_addresses(own: &Config, sent: &Config, differences: &mut Vec<(Part, 
     }
 }
 
-/// Returns true if clients that verify this host's certificate could reject the other host's.
-fn needs_own_certificate(own: &[String], sent: &[String], host: &str) -> bool {
-    !sent.iter().any(|name| suitability::covers(name, host)) && own.iter().any(|name| !sent.contains(name))
+fn mark_own(part: &Part, differences: &mut [(Part, Difference)]) {
+    if let Some((_, difference @ Difference::Incoming)) = differences.iter_mut().find(|(other, _)| other == part) {
+        *difference = Difference::OwnAddress;
+    }
 }
 
 /// Validates the invitation in a folder of its own, where the running proxy does not see it.

@@ -66,8 +66,9 @@ impl Sightings {
     /// Returns the most telling reason why nobody is reached at these places.
     fn reason<'a>(&self, address: Option<SocketAddr>, entries: impl Iterator<Item = &'a String>) -> MissingReason {
         let mut answers: Vec<&Answer> = address.and_then(|address| self.answers.get(&address)).into_iter().collect();
-        let mut reasons = Vec::new();
+        let (mut reasons, mut is_dialed) = (Vec::new(), address.is_some());
         for entry in entries {
+            is_dialed |= self.listed.contains_key(entry);
             answers.extend(self.answers_at(entry));
             if self.listed.get(entry).is_some_and(|found| found.as_ref().is_some_and(BTreeSet::is_empty)) {
                 reasons.push(MissingReason::Unresolved);
@@ -77,7 +78,8 @@ impl Sightings {
             Answer::Failed(reason) => Some(*reason),
             Answer::Member(_) => None,
         }));
-        reasons.into_iter().min().unwrap_or(MissingReason::Unknown)
+        let unknown = if is_dialed { MissingReason::Unknown } else { MissingReason::Unreachable };
+        reasons.into_iter().min().unwrap_or(unknown)
     }
 }
 
@@ -90,11 +92,12 @@ impl KnownMembers {
         self.0.contains_key(name)
     }
 
-    /// Adds what another member knows. The own address for a member stays, because addresses may be translated.
-    pub fn merge(&mut self, other: Self) {
+    /// Adds what another member knows. An address that this member has found stays, because addresses may be translated.
+    /// Only the others know where they reach this member.
+    pub(super) fn merge(&mut self, other: Self, own_name: &str) {
         for (name, Known { address, listed_as, removals }) in other.0 {
             let Some(known) = self.entry(&name) else { continue };
-            known.address = known.address.or(address);
+            known.address = if name == own_name { address.or(known.address) } else { known.address.or(address) };
             known.listed_as.extend(listed_as.into_iter().take(MAX_MEMBERS.saturating_sub(known.listed_as.len())));
             known.removals = known.removals.max(removals);
         }
@@ -106,15 +109,16 @@ impl KnownMembers {
 
     /// Remembers the members that are `present`, and forgets those whose place they have taken. A container gets a new
     /// hostname whenever it is recreated, and each former name would otherwise be missing.
-    pub(super) fn meet(&mut self, present: &BTreeSet<&str>, sightings: &Sightings) {
+    pub(super) fn meet(&mut self, present: &BTreeSet<&str>, own_name: &str, sightings: &Sightings) {
         let (mut addresses, mut entries) = (BTreeSet::new(), BTreeSet::new());
         for name in present {
             let Some(known) = self.entry(name) else { continue };
             let is_its = |answer: &Answer| matches!(answer, Answer::Member(found) if found == name);
-            let found: Vec<_> = sightings.answers.iter().filter(|(_, it)| is_its(it)).map(|(at, _)| *at).collect();
+            let mut found: Vec<_> = sightings.answers.iter().filter(|(_, it)| is_its(it)).map(|(at, _)| *at).collect();
+            // On Debian, a host's own name resolves to 127.0.1.1, where every other host would reach itself.
+            found.retain(|address| *name != own_name || !address.ip().is_loopback());
             if known.address.is_none_or(|address| !found.contains(&address)) {
-                // A hostname often resolves to a loopback address on its own host, which is useless to the others.
-                known.address = found.iter().min_by_key(|it| it.ip().is_loopback()).copied().or(known.address);
+                known.address = found.first().copied().or(known.address);
             }
             known.listed_as.extend(sightings.listed.keys().filter(|entry| sightings.leads_to(entry, name)).cloned());
             addresses.extend(found);
@@ -208,7 +212,7 @@ mod tests {
 
     fn absent_after(known: &mut KnownMembers, names: &[&str]) -> Vec<String> {
         let present = names.iter().copied().filter(|name| !name.is_empty()).collect();
-        known.meet(&present, &seeing(names));
+        known.meet(&present, "a", &seeing(names));
         known.absent(&present, &seeing(names)).into_iter().map(|member| member.name).collect()
     }
 
@@ -234,8 +238,21 @@ mod tests {
         let (present, sightings) = (["a", "b"].into(), seeing(&["", "b"]));
         assert!(known.absent(&["host1", "b"].into(), &sightings).is_empty());
         absent_after(&mut of_other, &["a", "b"]);
-        known.merge(of_other);
+        known.merge(of_other, "a");
         assert!(known.absent(&present, &sightings).is_empty());
+    }
+
+    #[test]
+    fn a_member_passes_on_the_address_at_which_the_others_reach_it_and_not_its_loopback_address() {
+        let (mut known, mut of_other) = (KnownMembers::default(), KnownMembers::default());
+        let mut sightings = seeing(&["", "b"]);
+        sightings.answers.insert(([127, 0, 1, 1], 7946).into(), Answer::Member("a".to_owned()));
+        known.meet(&["a", "b"].into(), "a", &sightings);
+        assert_eq!(known.addresses("b"), [].into());
+        of_other.meet(&["a", "b"].into(), "b", &seeing(&["a", "b"]));
+        known.merge(of_other, "a");
+        known.meet(&["a", "b"].into(), "a", &sightings);
+        assert_eq!(known.addresses("b"), [address(1)].into());
     }
 
     #[test]
@@ -245,10 +262,10 @@ mod tests {
         let (backup, sightings) = (known.clone(), seeing(&["a", ""]));
         assert_eq!(known.find("host2.example", &sightings).as_deref(), Some("b"));
         let removal = known.set_removed("b", true, &sightings);
-        known.merge(backup);
+        known.merge(backup, "a");
         assert!(absent_after(&mut known, &["a", ""]).is_empty() && known.is_obsolete("host2.example:7946"));
         known.set_removed("b", false, &sightings);
-        known.merge(removal);
+        known.merge(removal, "a");
         assert_eq!(absent_after(&mut known, &["a", ""]), ["b"]);
     }
 }

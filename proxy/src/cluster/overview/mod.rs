@@ -98,9 +98,9 @@ impl Overview {
     }
 
     pub fn merge(&self, members: KnownMembers) {
-        let mut state = self.0.lock();
+        let state = &mut *self.0.lock();
         if state.remembers() {
-            state.own.members.merge(members);
+            state.own.members.merge(members, &state.own_name);
         }
     }
 
@@ -140,7 +140,7 @@ impl Overview {
             state.others.remove(&name);
             let Some(mut profile) = profile else { continue };
             if state.remembers() {
-                state.own.members.merge(std::mem::take(&mut profile.members));
+                state.own.members.merge(std::mem::take(&mut profile.members), &state.own_name);
             }
             state.others.insert(name, profile);
         }
@@ -149,7 +149,7 @@ impl Overview {
         if state.remembers() {
             let is_remembered = |name: &&str| met.contains(*name) || state.own.members.contains(name);
             let present = present.into_iter().filter(is_remembered).collect();
-            state.own.members.meet(&present, &state.sightings);
+            state.own.members.meet(&present, &state.own_name, &state.sightings);
         }
     }
 

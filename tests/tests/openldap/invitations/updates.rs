@@ -49,26 +49,26 @@ fn a_host_keeps_its_own_certificate_name_addresses_and_comments() {
     let own_certificate = |host: &Host, name: &str| {
         let options = format!(
             "req -x509 -newkey ed25519 -nodes -keyout server.key -out server.crt -subj /CN=proxy -addext \
-             subjectAltName=DNS:{name} -addext basicConstraints=CA:FALSE"
+             subjectAltName={name} -addext basicConstraints=CA:FALSE"
         );
         process::run(Command::new("openssl").args(options.split(' ')).current_dir(host.folder.path()));
     };
-    own_certificate(&a, "a.example.org");
+    own_certificate(&a, "DNS:ldap.example.org,DNS:old.example.org");
     a.edit("admin:", "serverTLS: {certificateFile: server.crt, keyFile: server.key}\nadmin:");
     b.update(&a);
-    own_certificate(&b, "b.example.org");
+    own_certificate(&a, "DNS:ldap.example.org");
+    assert_in_order(&b.try_update(&a, "").1, &["file server.crt, which has addresses or names"]);
+    assert_in_order(&b.try_update(&a, " --overwrite").1, &["updated  file server.crt"]);
+
+    own_certificate(&b, "IP:127.0.0.1");
     b.edit("admin:", "# A comment\nadmin:");
-    let commented = b.read(FILE);
-    for (host, from) in [(&a, &b), (&b, &a)] {
-        own_certificate(from, if from.admin == a.admin { "a.example.org" } else { "b.example.org" });
-        let key = host.read("server.key");
-        assert_in_order(&host.update(from), &["kept     file server.crt, because", "kept     file server.key"]);
-        assert_eq!(host.read("server.key"), key);
-    }
-    assert_eq!(b.read(FILE), commented);
+    let before = [b.read(FILE), b.read("server.key")];
+    own_certificate(&a, "DNS:ldap.example.org");
+    assert_in_order(&b.update(&a), &["kept     file server.crt, because", "kept     file server.key"]);
+    assert_eq!([b.read(FILE), b.read("server.key")], before);
 
     a.edit(&a.listener.to_string(), &ports::free_address().to_string());
-    assert_in_order(&b.try_update(&a, "").1, &["section listeners, which has this host's addresses"]);
+    assert_in_order(&b.try_update(&a, "").1, &["section listeners, which has addresses"]);
     a.edit("  name: bindproxy\n", "  name: bindproxy\n  nodeName: a\n");
     b.folder.write("own.yaml", "{}");
     assert_in_order(
