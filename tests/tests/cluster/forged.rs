@@ -8,7 +8,7 @@ use bindproxy_core::time::Tick;
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::login;
-use bindproxy_tests::lab::impostor::{Impostor, Recorder, Waiting, replay};
+use bindproxy_tests::lab::impostor::{Heard, Impostor, Recorder, Waiting, replay};
 use bindproxy_tests::lab::plan::Discovery;
 use bindproxy_tests::ldap::Frame;
 use bindproxy_tests::wait;
@@ -96,6 +96,13 @@ fn cases(lab: &Lab, other_authority: &Authority) -> Vec<Case> {
     ]
 }
 
+/// A member with the cluster's certificate is asked for its profile, so that `status` can name its hashing key.
+fn knowledge(heard: &Heard, counted: Option<&str>) -> usize {
+    let is_profile = |body: &[u8]| body.starts_with(br#"{"kind":"profile","#);
+    let profiles = heard.messages.iter().filter(|it| matches!(it, Message::Query { body, .. } if is_profile(body)));
+    heard.knowledge() - if counted == Some("key") { profiles.count() } else { 0 }
+}
+
 /// Waits until both pods have greeted each other and the genuine one, which dials nobody back.
 fn wait_until_dialled(lab: &Lab) {
     wait::until_true("the genuine one to be told things", SOON, || {
@@ -157,7 +164,7 @@ fn a_peer_that_is_no_member_gets_no_gossip() {
             heard.knowledge(),
             heard.end
         );
-        assert_eq!(heard.knowledge() > 0, counted.is_none(), "{what}: {heard:?}");
+        assert_eq!(knowledge(&heard, *counted) > 0, counted.is_none(), "{what}: {heard:?}");
         if let (Some(reason), Some(before)) = (*counted, before) {
             wait::until_true(&format!("{what} to be counted as {reason}"), SOON, || count(reason) > before);
             assert_eq!(lab.pod(0).entries(), 1.0, "{what} was believed");
@@ -186,7 +193,7 @@ fn a_peer_that_is_no_member_gets_no_gossip() {
     for (what, counted, waiting) in waiting {
         let connections = waiting.connections();
         let all = waiting.end();
-        let knowledge: usize = all.iter().map(|heard| heard.knowledge()).sum();
+        let knowledge: usize = all.iter().map(|heard| knowledge(heard, counted)).sum();
         println!("{what}, waiting: {connections} connections, {knowledge} messages with knowledge");
         assert_eq!(knowledge > 0, counted.is_none(), "{what}: {all:?}");
     }

@@ -105,11 +105,11 @@ fn a_flush_says_who_did_not_hear_of_it(mut lab: Lab) {
     let flushed = lab.pod(0).flush(&dn);
     assert_eq!(flushed.acknowledged, ["pod-0", "pod-1", "pod-2", "pod-4"]);
     assert_eq!(flushed.unreachable, ["pod-3"], "a member counts until it left or was dropped");
-    // One that says goodbye is nobody whom a flush must reach.
+    // A listed member that says goodbye may return with its state file.
     let status = lab.pod_mut(2).stop();
     assert_eq!(status.code(), Some(0));
     wait::until_true("the goodbye", SOON, || lab.pod(0).peers("left") == 1.0);
     let flushed = lab.pod(0).flush(&dn);
     assert_eq!(flushed.acknowledged, ["pod-0", "pod-1", "pod-4"]);
-    assert_eq!(flushed.unreachable, ["pod-3"]);
+    assert_eq!(flushed.unreachable, ["pod-2", "pod-3"]);
 }
