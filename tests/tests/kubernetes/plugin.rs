@@ -89,16 +89,17 @@ fn every_command_works_with_the_documented_rights_and_the_bundle_has_no_names() 
         assert!(helpdesk.told(&["flush", &user, "--proxy", "corp"]).contains("corp-0, corp-1"));
         assert_eq!(login(pods[0], &user, "stale-s3cret"), Outcome::Code(49));
         assert_eq!(directory.slapd.failures(&user), 2, "the pods had forgotten");
+        let other = directory.slapd.add_user("plugin-bob", "right");
+        proxies.teach(&other, "old");
         let started = helpdesk.told(&["bypass", "--for", "10m"]);
         assert!(
             started.contains("corp-0, corp-1") && started.contains("`kubectl bindproxy bypass --end`"),
             "{started}"
         );
-        let other = directory.slapd.add_user("plugin-bob", "right");
-        assert_eq!([(); 2].map(|()| login(pods[1], &other, "old")), [Outcome::Code(49), Outcome::Code(49)]);
+        assert_eq!(login(pods[1], &other, "old"), Outcome::Code(49));
         assert!(helpdesk.told(&["bypass", "--end"]).contains("The bypass has ended"));
         assert_eq!(login(pods[1], &other, "old"), Outcome::Code(49));
-        assert_eq!(directory.slapd.binds(&other), 2, "only the binds during the bypass");
+        assert_eq!(directory.slapd.failures(&other), 2, "one before the bypass, and one during it");
 
         let scratch = Scratch::new("bundle");
         let file = scratch.join("report.txt");
