@@ -1,7 +1,10 @@
 //! An application that is idle while the directory or the proxy restarts does not fail its next request.
 
+use std::net::TcpStream;
+
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::slapd::Settings;
+use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::programs::Program;
 use crate::server::slapd;
@@ -18,6 +21,8 @@ fn idle_programs_connect_again_without_an_error() {
     server.stop();
     server.start_again();
     proxy.wait_for_gauge("bindproxy_connections_active", &[], 0.0);
+    // The port is closed if the proxy has noticed the outage, until its next probe.
+    wait::until_true("the port", PATIENCE, || TcpStream::connect(proxy.endpoint().socket_address()).is_ok());
     assert_eq!(look_up(), [Ok(()), Ok(())], "after a restart of the directory");
     proxy.restart();
     assert_eq!(look_up(), [Ok(()), Ok(())], "after a restart of the proxy");

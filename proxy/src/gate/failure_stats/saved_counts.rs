@@ -67,7 +67,8 @@ pub(super) struct Custody {
 impl Custody {
     pub(super) fn new() -> Self {
         Self {
-            id: CountsId(rand::rng().random()),
+            // Always 20 digits, so that the same counts give a state file of the same length.
+            id: CountsId(rand::rng().random_range(10_u64.pow(19)..=u64::MAX)),
             handed_over: VecDeque::new(),
             since: None,
             crashed_at: None,

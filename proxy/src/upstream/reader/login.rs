@@ -216,7 +216,7 @@ impl Reader {
         if may_bypass()? {
             return Ok(None);
         }
-        let lease = Box::pin(async {
+        let mut lease = Box::pin(async {
             let lease = tokio::time::timeout(self.left(deadline), queue.acquire()).await;
             let lease = lease.ok().flatten().ok_or(ReadError::Busy)?;
             if login.may_bypass_lease(server, group)? {
@@ -224,17 +224,14 @@ impl Reader {
             }
             Ok(Some((lease, self.ask_members(login, server, group, deadline).await?)))
         });
-        let note_long_wait = async {
-            tokio::time::sleep(MAX_LEASE_WAIT).await;
-            login.attempts.lock().note_long_wait(group, login.clock.now());
-            std::future::pending().await
-        };
         tokio::select! {
             biased;
-            taken = lease => taken,
-            () = queue.after_success_when(|| matches!(login.may_bypass_lease(server, group), Ok(true))) => Ok(None),
-            never = note_long_wait => never,
+            taken = &mut lease => return taken,
+            () = queue.after_success_when(|| matches!(login.may_bypass_lease(server, group), Ok(true))) => return Ok(None),
+            () = tokio::time::sleep(MAX_LEASE_WAIT) => {}
         }
+        login.attempts.lock().note_slow_lease(group, login.clock.now());
+        if may_bypass()? { Ok(None) } else { lease.await }
     }
 
     fn refused(
