@@ -24,7 +24,7 @@ const RARE_SEEDS: [u64; 7] = [
     20_270_104_111_042,
 ];
 /// The same, with unlike servers and clients.
-const RARE_VARIED_SEEDS: [u64; 9] = [
+const RARE_VARIED_SEEDS: [u64; 10] = [
     20_270_105_110_667,
     20_270_105_102_688,
     20_270_105_117_987,
@@ -34,6 +34,7 @@ const RARE_VARIED_SEEDS: [u64; 9] = [
     20_270_105_014_584,
     20_270_105_201_927,
     20_270_105_305_102,
+    20_270_105_403_788,
 ];
 /// Long enough for every guarantee except the five-minute limit to apply.
 const SETTLING_SECONDS: u64 = 40;

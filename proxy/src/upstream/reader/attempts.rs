@@ -73,7 +73,9 @@ pub(super) struct Attempts {
     last: HashMap<Arc<str>, (Answer, ProcessTick)>,
     /// The configured location of each server that has rejected the password. Unlike the name, it survives a reload.
     locations: HashMap<Arc<str>, String>,
-    /// For each group, when a login last waited too long for its lease, or would have.
+    /// For each group, when a login last waited too long for another member.
+    long_wait_at: [Option<ProcessTick>; 2],
+    /// For each group, when this member's own logins have last shown that its lease is too slow.
     slow_lease_at: [Option<ProcessTick>; 2],
     /// For each group, when the logins that went without the lease would have ended, had they been sent one at a time.
     simulated_queue_end: [ProcessTick; 2],
@@ -230,6 +232,12 @@ impl Attempts {
         })
     }
 
+    /// Notes a long wait for another member. It counts only once a later login has succeeded,
+    /// because the other member's login may just have been rejected, and every waiting login would then fail too.
+    pub(super) fn note_long_wait(&mut self, group: Group, now: ProcessTick) {
+        self.long_wait_at[group as usize] = Some(now);
+    }
+
     pub(super) fn note_slow_lease(&mut self, group: Group, now: ProcessTick) {
         self.slow_lease_at[group as usize] = Some(now);
     }
@@ -246,7 +254,8 @@ impl Attempts {
     ) {
         let fastest = self.fastest_logins.entry(Arc::clone(server)).or_insert(taken);
         *fastest = taken.min(*fastest);
-        if fastest.saturating_mul(waiting) >= MAX_LEASE_WAIT {
+        let has_waited_long = self.long_wait_at[group as usize].is_some_and(|at| now.since(at) < LEASE_BYPASS_WINDOW);
+        if has_waited_long || fastest.saturating_mul(waiting) >= MAX_LEASE_WAIT {
             self.note_slow_lease(group, now);
         }
     }
@@ -421,6 +430,16 @@ mod tests {
             [1_499, 1_500].map(|at| attempts.permission("a", Preferred, ProcessTick(at))),
             [LoginPermission::WithoutLease, LoginPermission::WithLease]
         );
+    }
+
+    #[test]
+    fn a_long_wait_ends_the_need_for_the_lease_only_after_the_next_success() {
+        let mut attempts = Attempts::default();
+        attempts.accepted(&"a".into(), ProcessTick(0));
+        attempts.note_long_wait(Preferred, ProcessTick(300));
+        assert_eq!(attempts.permission("a", Preferred, ProcessTick(301)), LoginPermission::WithLease);
+        attempts.note_queue(&"a".into(), Preferred, Duration::from_millis(1), 0, ProcessTick(400));
+        assert_eq!(attempts.permission("a", Preferred, ProcessTick(401)), LoginPermission::WithoutLease);
     }
 
     #[test]

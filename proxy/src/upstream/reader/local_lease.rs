@@ -13,28 +13,39 @@ const RESERVATION: Duration = Duration::from_secs(7);
 pub(super) struct LocalLease {
     permit: Semaphore,
     waiting: AtomicU32,
+    /// 1 while the holder waits for the other members.
+    asking: AtomicU32,
     success: Notify,
     /// When a health check last waited for the lease in vain.
     missed_check: Mutex<Option<ProcessTick>>,
 }
 
 /// Counts a login as waiting until it gets the lease or gives up.
-struct Waiting<'a>(&'a AtomicU32);
+pub(super) struct Waiting<'a>(&'a AtomicU32);
 
 impl LocalLease {
     pub(super) fn new() -> Self {
         Self {
             permit: Semaphore::new(1),
             waiting: AtomicU32::new(0),
+            asking: AtomicU32::new(0),
             success: Notify::new(),
             missed_check: Mutex::default(),
         }
     }
 
     pub(super) async fn acquire(&self) -> Option<SemaphorePermit<'_>> {
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-        let _waiting = Waiting(&self.waiting);
+        let _waiting = Waiting::begin(&self.waiting);
         self.permit.acquire().await.ok()
+    }
+
+    /// Notes that the holder waits for the other members, until the result is dropped.
+    pub(super) fn ask_members(&self) -> Waiting<'_> {
+        Waiting::begin(&self.asking)
+    }
+
+    pub(super) fn waits_for_members(&self) -> bool {
+        self.asking.load(Ordering::Relaxed) > 0
     }
 
     pub(super) fn acquire_if_free(&self) -> Option<SemaphorePermit<'_>> {
@@ -73,6 +84,13 @@ impl LocalLease {
 
     pub(super) fn waiting(&self) -> u32 {
         self.waiting.load(Ordering::Relaxed)
+    }
+}
+
+impl<'a> Waiting<'a> {
+    fn begin(count: &'a AtomicU32) -> Self {
+        count.fetch_add(1, Ordering::Relaxed);
+        Self(count)
     }
 }
 

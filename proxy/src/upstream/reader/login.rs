@@ -222,16 +222,30 @@ impl Reader {
             if login.may_bypass_lease(server, group)? {
                 return Ok(None);
             }
+            let _asking = queue.ask_members();
             Ok(Some((lease, self.ask_members(login, server, group, deadline).await?)))
         });
+        let may_bypass_after_success =
+            || queue.after_success_when(|| matches!(login.may_bypass_lease(server, group), Ok(true)));
         tokio::select! {
             biased;
             taken = &mut lease => return taken,
-            () = queue.after_success_when(|| matches!(login.may_bypass_lease(server, group), Ok(true))) => return Ok(None),
+            () = may_bypass_after_success() => return Ok(None),
             () = tokio::time::sleep(MAX_LEASE_WAIT) => {}
         }
-        login.attempts.lock().note_slow_lease(group, login.clock.now());
-        if may_bypass()? { Ok(None) } else { lease.await }
+        if queue.waits_for_members() {
+            login.attempts.lock().note_long_wait(group, login.clock.now());
+        } else {
+            login.attempts.lock().note_slow_lease(group, login.clock.now());
+            if may_bypass()? {
+                return Ok(None);
+            }
+        }
+        tokio::select! {
+            biased;
+            taken = lease => taken,
+            () = may_bypass_after_success() => Ok(None),
+        }
     }
 
     fn refused(
