@@ -2,6 +2,7 @@
 //!
 //! Exports lock a shard only for a few slots at a time.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,6 +34,18 @@ enum StoredFact<'a> {
     Failure(&'a Entry),
     Name(&'a NameFacts),
     Account(&'a AccountFact),
+    FlushedAll(EventTime),
+}
+
+impl StoredFact<'_> {
+    fn fact(&self) -> Fact {
+        match *self {
+            Self::Failure(entry) => Fact::Failure(entry.fact()),
+            Self::Name(facts) => Fact::Name(*facts),
+            Self::Account(fact) => Fact::Account(*fact),
+            Self::FlushedAll(until) => Fact::FlushedAll(until),
+        }
+    }
 }
 
 /// Selects the facts that two members compare in anti-entropy.
@@ -162,35 +175,44 @@ impl<W> BindCache<W> {
 
     /// Returns the sums over the compared facts, except those that expire soon.
     pub fn tree(&self, compared: impl Into<ComparedFacts>, now: Tick) -> Tree {
-        let (mut tree, compared) = (Tree::new(), compared.into());
-        self.each_selected(compared, now, |leaf, fingerprint, _| tree.add(leaf, fingerprint));
-        if let Some(flushed) = self.shards.flushed_until(compared.cut) {
-            tree.add(tree::FLUSH_LEAF, tree::of_flush(flushed));
-        }
+        let mut tree = Tree::new();
+        self.each_selected(compared.into(), now, |leaf, fingerprint, _| tree.add(leaf, fingerprint));
         tree
     }
 
     /// Returns the facts that [`Self::tree`] sums up on `leaves`, each with its leaf and fingerprint.
     pub fn on_leaves(&self, leaves: &[u16], compared: impl Into<ComparedFacts>, now: Tick) -> Vec<(u16, u64, Fact)> {
-        let compared = compared.into();
-        let mut wanted = vec![false; 1 << 16];
-        leaves.iter().for_each(|&leaf| wanted[usize::from(leaf)] = true);
         let mut found = Vec::new();
-        if let Some(flushed) = self.shards.flushed_until(compared.cut).filter(|_| wanted[usize::from(tree::FLUSH_LEAF)])
-        {
-            found.push((tree::FLUSH_LEAF, tree::of_flush(flushed), Fact::FlushedAll(flushed)));
-        }
-        self.each_selected(compared, now, |leaf, fingerprint, held| {
-            if wanted[usize::from(leaf)] {
-                let fact = match held {
-                    StoredFact::Failure(entry) => Fact::Failure(entry.fact()),
-                    StoredFact::Name(facts) => Fact::Name(*facts),
-                    StoredFact::Account(fact) => Fact::Account(*fact),
-                };
-                found.push((leaf, fingerprint, fact));
-            }
+        self.each_on_leaves(leaves, compared.into(), now, |leaf, fingerprint, held| {
+            found.push((leaf, fingerprint, held.fact()));
         });
         found
+    }
+
+    /// Like [`Self::on_leaves`], with only the fingerprints of each leaf. Beside an empty member, every leaf differs, and
+    /// a copy of the facts would need as much memory as the store.
+    pub fn fingerprints(&self, leaves: &[u16], compared: ComparedFacts, now: Tick) -> HashMap<u16, Vec<u64>> {
+        let mut found: HashMap<u16, Vec<u64>> = HashMap::new();
+        self.each_on_leaves(leaves, compared, now, |leaf, fingerprint, _| {
+            found.entry(leaf).or_default().push(fingerprint)
+        });
+        found
+    }
+
+    fn each_on_leaves(
+        &self,
+        leaves: &[u16],
+        compared: ComparedFacts,
+        now: Tick,
+        mut each: impl FnMut(u16, u64, StoredFact<'_>),
+    ) {
+        let mut wanted = vec![false; 1 << 16];
+        leaves.iter().for_each(|&leaf| wanted[usize::from(leaf)] = true);
+        self.each_selected(compared, now, |leaf, fingerprint, held| {
+            if wanted[usize::from(leaf)] {
+                each(leaf, fingerprint, held);
+            }
+        });
     }
 
     /// Adapts the store to a `jump` of the cluster clock that has ended at `now`. Returns the number of live failures that
@@ -211,6 +233,9 @@ impl<W> BindCache<W> {
         mut each: impl FnMut(u16, u64, StoredFact<'_>),
     ) {
         let selection = Selection { cut, now, max_ttl: self.policy.load().max_ttl };
+        if let Some(flushed) = self.shards.flushed_until(cut) {
+            each(tree::FLUSH_LEAF, tree::of_flush(flushed), StoredFact::FlushedAll(flushed));
+        }
         let slots = if has_records { self.records.read().slots() } else { 0 };
         for first in (0..slots).step_by(SLOTS_PER_LOCK as usize) {
             let records = self.records.read();

@@ -254,10 +254,7 @@ impl Node {
         if !last {
             return;
         }
-        let mut leaves: HashMap<u16, Vec<u64>> = HashMap::new();
-        for (leaf, fingerprint, _) in step.cache.on_leaves(&active.differing, active.compared, step.now) {
-            leaves.entry(leaf).or_default().push(fingerprint);
-        }
+        let mut leaves = step.cache.fingerprints(&active.differing, active.compared, step.now);
         active.unsent_leaves = active
             .differing
             .drain(..)
