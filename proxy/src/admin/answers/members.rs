@@ -115,7 +115,11 @@ impl Api {
             issue();
             report = self.apply_to_all(KnownMembers::default(), expected).await;
         }
-        let ended = "The bypass has ended, and the configured protection applies.";
+        let ended = if report.unreachable.is_empty() {
+            "The bypass has ended, and the configured protection applies."
+        } else {
+            "The bypass has ended only at the members that answered."
+        };
         let message = self.bypass_notice().map_or(ended.to_owned(), |notice| format!("From now on, {notice}."));
         ChangeReport { message, ..report }
     }
