@@ -90,8 +90,9 @@ impl<'a> Hosts<'a> {
     /// Returns the facts in a host's state file and in its copy in memory.
     fn saved(&self, host: usize) -> Vec<Fact> {
         let key = std::fs::read(self.cluster.member(0).hash_key_file).unwrap().try_into().unwrap();
-        // While a write is in progress, there are two copies, and the state file belongs to the older.
-        let copies = Some(memory_copies(self.memory[host].path())).filter(|copies| copies.len() == 1);
+        // The copy of a write in progress has no state file yet. During the first write, it is the only one.
+        let copies = self.state_file(host).exists().then(|| memory_copies(self.memory[host].path()));
+        let copies = copies.filter(|copies| copies.len() == 1);
         let files = copies.into_iter().flatten().chain([self.state_file(host)]);
         let open = |contents: Vec<u8>| format::open(&contents, &[&key], Tick(0).after(Duration::from_secs(1 << 33)));
         files.filter_map(|file| std::fs::read(file).ok()).flat_map(|contents| open(contents).unwrap().facts).collect()

@@ -178,18 +178,20 @@ fn the_cluster_authority_and_certificate_are_rotated_without_a_restart() {
 fn the_hashing_key_is_rotated_without_a_restart() {
     with_namespace("rotate-key", |namespace| {
         let directory = Upstream::shared();
-        let phone = directory.slapd.add_user("rotate-key", "right");
+        let [phone, idle] = ["rotate-key", "rotate-key-idle"].map(|user| directory.slapd.add_user(user, "right"));
         let proxies = namespace.three_connected(directory);
         let before = proxies.incarnations();
         proxies.teach(&phone, "stale");
+        proxies.teach(&idle, "stale");
         let new: String = (0..32).map(|_| rand::random_range('a'..='z')).collect();
         step(&proxies, json!({"previous-hash.key": value(namespace, "hash.key"), "hash.key": new}));
         proxies.refused_everywhere(&phone, "stale");
         assert_eq!(directory.slapd.binds(&phone), 1, "known under the previous key");
-        // What was learned before is learned once more, because the previous key is gone before its time was over.
         step(&proxies, json!({"previous-hash.key": new}));
         proxies.refused_everywhere(&phone, "stale");
-        assert_eq!(directory.slapd.binds(&phone), 2, "known before the window, asked after it");
+        assert_eq!(directory.slapd.binds(&phone), 1, "copied to the new key when it was repeated");
+        proxies.refused_everywhere(&idle, "stale");
+        assert_eq!(directory.slapd.binds(&idle), 2, "known only under the key that is gone");
         assert_eq!(proxies.incarnations(), before, "pods and their restarts");
     });
 }

@@ -14,8 +14,8 @@ use crate::process;
 
 /// How long a program has until it listens.
 const START_DEADLINE: Duration = Duration::from_secs(60);
-/// How long a program has to end by itself.
-const STOP_DEADLINE: Duration = Duration::from_secs(5);
+/// How long a program has to end by itself. Under callgrind, it must still write its profile.
+const STOP_DEADLINE: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// A program that listens. Ended when dropped.
