@@ -6,7 +6,8 @@ use bindproxy_tests::front::{self, Front};
 use bindproxy_tests::hold::Hold;
 use bindproxy_tests::proxy::{Configuration, PATIENT};
 use bindproxy_tests::request::Change;
-use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::test_directory::TestDirectory;
 use bindproxy_tests::unlocking::{advised_command, in_shell, ldapmodify_options};
@@ -19,15 +20,50 @@ fn the_advised_command_at_the_provider_ends_a_lockout_on_a_read_only_replica() {
     let dn = provider.add_user("alice", "right");
     let replica =
         Slapd::start(&Settings { follows: Some(provider.endpoint()), refers_writes: true, ..Settings::default() });
-    wait::until_true("the copy", PATIENCE, || login(&replica.endpoint(), &dn, "right") == SUCCESS);
-    replica.lock(&dn);
-    assert!(!provider.locked(&dn));
+    assert_unlock_reaches(&replica, &provider, &dn);
+}
+
+#[test]
+fn the_advised_command_leaves_no_failure_on_a_replica_with_delta_syncrepl() {
+    let log = Scratch::new("accesslog");
+    let provider = Slapd::start(&Settings {
+        provides_sync: true,
+        global: "moduleload accesslog",
+        after_database: format!(
+            "overlay accesslog\nlogdb cn=accesslog\nlogops writes\nlogsuccess TRUE
+database mdb\nsuffix cn=accesslog\nrootdn {ADMIN}\ndirectory {}\ndbnosync
+overlay syncprov\nsyncprov-nopresent TRUE\nsyncprov-reloadhint TRUE",
+            log.path().display()
+        ),
+        ..Settings::default()
+    });
+    let dn = provider.add_user("alice", "right");
+    let url = provider.endpoint().url();
+    let replica = Slapd::start(&Settings {
+        is_empty: true,
+        after_database: format!(
+            "syncrepl rid=1 provider={url} type=refreshAndPersist retry=\"1 +\" searchbase={SUFFIX}
+  bindmethod=simple binddn={ADMIN} credentials={ADMIN_PASSWORD} syncdata=accesslog logbase=cn=accesslog
+  logfilter=(&(objectClass=auditWriteObject)(reqResult=0))
+updateref {url}"
+        ),
+        ..Settings::default()
+    });
+    wait::until_true("the replica to follow the log", PATIENCE, || provider.logged("SRCH base=\"cn=accesslog\"") > 0);
+    assert_unlock_reaches(&replica, &provider, &dn);
+}
+
+fn assert_unlock_reaches(replica: &Slapd, provider: &Slapd, dn: &str) {
+    wait::until_true("the copy", PATIENCE, || login(&replica.endpoint(), dn, "right") == SUCCESS);
+    replica.lock(dn);
+    assert!(!provider.locked(dn));
 
     let proxy = Configuration::in_front_of(&replica.endpoint()).section("directory", "").start();
     let options = ldapmodify_options(&provider.endpoint(), ADMIN, ADMIN_PASSWORD);
-    process::run(in_shell(&advised_command(&proxy, &dn)).args(options));
-    wait::until_true("the unlock", PATIENCE, || !replica.locked(&dn));
-    assert_eq!(login(&proxy.endpoint(), &dn, "right"), SUCCESS);
+    process::run(in_shell(&advised_command(&proxy, dn)).args(options));
+    wait::until_true("the unlock", PATIENCE, || !replica.locked(dn));
+    assert_eq!(replica.failures(dn), 0);
+    assert_eq!(login(&proxy.endpoint(), dn, "right"), SUCCESS);
 }
 
 #[test]

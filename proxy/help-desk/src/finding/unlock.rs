@@ -35,19 +35,12 @@ impl Unlock {
             return None;
         }
         let (how, command) = match product {
-            // A lockout may exist only on a read-only replica. Deleting the attribute alone would fail at the provider.
-            Product::OpenLdap => {
-                let changes = [
-                    "replace: pwdAccountLockedTime",
-                    "pwdAccountLockedTime: 19700101000000Z",
-                    "-",
-                    "delete: pwdAccountLockedTime",
-                ];
-                (
-                    "with the address of a writable server and an administrator's credentials added",
-                    ldapmodify(dn, &changes),
-                )
-            }
+            // A lockout may exist only on a replica, so a delete would fail at the provider. With delta-syncrepl, a
+            // replica keeps its failures unless the request names them, and one typo would lock the account again.
+            Product::OpenLdap => (
+                "with the address of a writable server and an administrator's credentials added",
+                ldapmodify(dn, &["replace: pwdAccountLockedTime", "-", "replace: pwdFailureTime"]) + " -e relax",
+            ),
             Product::DirectoryServer389 => {
                 let changes =
                     ["replace: passwordRetryCount", "passwordRetryCount: 0", "-", "replace: accountUnlockTime"];
