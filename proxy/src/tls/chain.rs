@@ -57,7 +57,7 @@ impl Chain<'_> {
         let unusable_issuer = || self.signed_with(|certificate| self.unusable_key_of_issuer(certificate));
         Some(match cause {
             CertificateError::NotValidForNameContext { expected, presented: _ } => {
-                TlsFault::OtherName { wanted: expected.to_str().into_owned(), names: host_names(server) }
+                self.other_name(expected.to_str().into_owned())
             }
             CertificateError::ExpiredContext { time, .. } | CertificateError::NotValidYetContext { time, .. } => {
                 return self.authority_not_valid(*time);
@@ -77,6 +77,17 @@ impl Chain<'_> {
                 .unwrap_or_else(|| TlsFault::Flawed(inner.downcast_ref().map_or(MALFORMED, broken_rule))),
             _ => return None,
         })
+    }
+
+    fn other_name(&self, wanted: String) -> TlsFault {
+        let names = usable_host_names(&self.server);
+        if host_names(&self.server).contains(&wanted) && !names.contains(&wanted) {
+            TlsFault::AddressAsName { address: wanted }
+        } else if names.is_empty() {
+            TlsFault::NoName { wanted }
+        } else {
+            TlsFault::OtherName { wanted, names }
+        }
     }
 
     fn odd_certificate(&self) -> Option<TlsFault> {
@@ -153,10 +164,19 @@ fn subject(certificate: &X509Certificate<'_>) -> String {
 
 /// Returns the DNS names and IP addresses of a certificate. TLS clients ignore the name in its subject.
 pub(super) fn host_names(certificate: &X509Certificate<'_>) -> Vec<String> {
+    alternative_names(certificate, |_| true)
+}
+
+/// Like [`host_names`], without the addresses that are written as DNS names, which match no host.
+pub(super) fn usable_host_names(certificate: &X509Certificate<'_>) -> Vec<String> {
+    alternative_names(certificate, |name| name.parse::<IpAddr>().is_err())
+}
+
+fn alternative_names(certificate: &X509Certificate<'_>, keeps_dns_name: fn(&str) -> bool) -> Vec<String> {
     let names = certificate.subject_alternative_name().ok().flatten();
     let names = names.iter().flat_map(|extension| &extension.value.general_names);
     let hosts = names.filter_map(|name| match name {
-        GeneralName::DNSName(name) => Some(printable(name)),
+        GeneralName::DNSName(name) if keeps_dns_name(name) => Some(printable(name)),
         GeneralName::IPAddress(bytes) => address(bytes).map(|address| address.to_string()),
         _ => None,
     });

@@ -54,8 +54,15 @@ pub enum TlsFault {
     OtherName {
         /// `serverName`, else `host`.
         wanted: String,
+        /// At least one, and each would be accepted.
         names: Vec<String>,
     },
+    /// No `serverName` can match.
+    #[error("its certificate has no subjectAltName with a host name, and the name in its subject does not count")]
+    NoName { wanted: String },
+    /// As with `subjectAltName=DNS:192.0.2.1`.
+    #[error("its certificate has {address} as a DNS name instead of an IP address")]
+    AddressAsName { address: String },
     /// The server rejects the proxy's certificate, or requires one and gets none.
     #[error("it does not accept the certificate of this proxy, or requires one and receives none")]
     ClientCertificate,
@@ -104,7 +111,9 @@ impl TlsFault {
             Self::NotPinned { .. } => "if it was renewed, set tls.pinnedCertificateFile to the new one",
             Self::Expired(_) => "renew it on the server",
             Self::NotYetValid(_) => "correct the clock of this host or that of the server",
-            Self::OtherName { wanted: _, names } if names.is_empty() => PIN,
+            Self::NoName { wanted: host } | Self::AddressAsName { address: host } => {
+                return format!("reissue it with {}, or {PIN}", subject_alt_name(host));
+            }
             Self::OtherName { .. } => "set tls.serverName to one of its names",
             Self::ClientCertificate => {
                 "set a certificate that the server accepts as tls.certificateFile, with tls.keyFile"
@@ -175,10 +184,15 @@ impl From<&Error> for TlsFault {
     }
 }
 
+/// Returns the extension that a certificate needs for this host, as OpenSSL writes it.
+pub fn subject_alt_name(host: &str) -> String {
+    let kind = if host.parse::<std::net::IpAddr>().is_ok() { "IP" } else { "DNS" };
+    format!("subjectAltName={kind}:{host}")
+}
+
 fn listed(names: &[String]) -> String {
     let shown = names.iter().take(MAX_LISTED_NAMES).map(String::as_str).collect::<Vec<_>>().join(", ");
     match names.len().saturating_sub(MAX_LISTED_NAMES) {
-        _ if names.is_empty() => "has no subjectAltName".to_owned(),
         0 => format!("names {shown}"),
         more => format!("names {shown}, {more} more"),
     }

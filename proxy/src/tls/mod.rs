@@ -32,7 +32,7 @@ pub use algorithms::SIGN_AGAIN_REMEDY;
 use bindproxy_config::TlsVersion;
 pub use client::{client_config, verified_chain, without_resumption};
 pub use error::MaterialError;
-pub use fault::TlsFault;
+pub use fault::{TlsFault, subject_alt_name};
 pub use file::{MaterialFile, Skipped, certificates, private_key};
 pub use identity::Identity;
 pub use key_exchange::ServerConfigs;

@@ -117,7 +117,7 @@ fn pem(label: &str, der: &[u8]) -> String {
 /// Returns true if no CA can make the certificate acceptable: it names no host, has expired, or is its own issuer.
 pub fn needs_pin(certificate: &CertificateDer<'_>, now_unix: i64) -> bool {
     let Ok((_, parsed)) = X509Certificate::from_der(certificate) else { return true };
-    super::chain::host_names(&parsed).is_empty()
+    super::chain::usable_host_names(&parsed).is_empty()
         || parsed.validity().not_after.timestamp() < now_unix
         || parsed.subject() == parsed.issuer()
 }

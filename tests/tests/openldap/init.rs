@@ -174,6 +174,42 @@ fn no_password_is_sent_until_every_server_is_trusted() {
 }
 
 #[test]
+fn a_certificate_without_a_usable_name_gets_advice_that_works() {
+    let (mut slapd, _) = start(&Settings::default());
+    let folder = slapd.authority().ca_file.with_file_name("");
+    let new_ca = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=root -keyout root.key -out root.pem";
+    process::run(Command::new("sh").args(["-c", new_ca]).current_dir(&folder));
+    let issue = |extension: &str| {
+        format!(
+            "openssl req -new -newkey rsa:2048 -nodes -subj /CN=localhost -keyout server.key -out request.pem
+             echo '{extension}' >extensions
+             openssl x509 -req -in request.pem -CA root.pem -CAkey root.key -extfile extensions -out server.crt"
+        )
+    };
+    let port = slapd.ldaps().socket_address().port();
+    for (host, extension, needed) in [
+        ("localhost", "", "DNS:localhost"),
+        ("localhost", "basicConstraints=CA:FALSE", "DNS:localhost"),
+        ("localhost", "subjectAltName=DNS:127.0.0.1", "DNS:localhost"),
+        ("127.0.0.1", "subjectAltName=DNS:127.0.0.1", "IP:127.0.0.1"),
+        ("127.0.0.1", "subjectAltName=DNS:127.0.0.1,DNS:ldap.corp.example", "IP:127.0.0.1"),
+    ] {
+        with_certificate(&mut slapd, &issue(extension));
+        let arguments =
+            vec![format!("ldaps://{host}:{port}"), format!("--ca-file={}", folder.join("root.pem").display())];
+        let error = Init::default().fail(FAULT, &arguments);
+        let needed = format!("subjectAltName={needed}");
+        assert!(error.contains(&format!("reissue the certificate with {needed}.")), "{error}");
+        assert!(!error.contains("--ca-file") && !error.contains("and not"), "{error}");
+
+        let (_, pin) = error.split_once("  --pin-sha256 ").expect(&error);
+        Init::default().succeed(&[arguments.clone(), vec![format!("--pin-sha256={}", pin.trim())]].concat());
+        with_certificate(&mut slapd, &issue(&needed));
+        Init::default().succeed(&arguments);
+    }
+}
+
+#[test]
 fn cleartext_needs_its_option() {
     let (mut slapd, reader) = start(&Settings::default());
     let init = Init::default();

@@ -162,13 +162,15 @@ async fn verify_machines(
     let mut root = Root::default();
     for machine in machines {
         let (cause, fix) = match &trust {
-            Err(error) => (error.to_string(), Fix::Advice(ADD_CA)),
+            Err(error) => (error.to_string(), Fix::Advice(ADD_CA.into())),
             Ok(trust) => match read_root(dialer, url, machine.endpoint.clone(), Some(trust.clone())).await? {
                 Ok(entry) => {
                     root = root.and(entry.as_ref());
                     continue;
                 }
-                Err(CheckError::Connect(ConnectError::Tls(fault))) => (fault.to_string(), Fix::of(&fault)),
+                Err(CheckError::Connect(ConnectError::Tls(fault))) => {
+                    (fault.to_string(), Fix::of(&fault, url.place.host(), inputs.ca.is_some()))
+                }
                 Err(error) => return Err(unreachable_server(url, &error)),
             },
         };
@@ -184,7 +186,7 @@ async fn verify_machines(
         let address = if machines.len() > 1 { format!(" at {}", machine.endpoint) } else { String::new() };
         lines.push(untrusted(&format!("{}{address}", url.place), inputs, &machine.certificate, cause));
     }
-    lines.extend(rejections.first().map(|(_, _, Fix::Advice(advice) | Fix::AdviceOrPin(advice))| (*advice).to_owned()));
+    lines.extend(rejections.first().map(|(_, _, Fix::Advice(advice) | Fix::AdviceOrPin(advice))| advice.clone()));
     lines.extend(needs_pins.then(|| pin_offer(machines)));
     Err(InitError::Failed(lines.join("\n")))
 }
@@ -214,26 +216,31 @@ pub(super) const PIN_WARNING: &str = "With a pin, all logins fail when the certi
     itself about six weeks before it expires.";
 
 enum Fix {
-    Advice(&'static str),
+    Advice(String),
     /// No CA file can make this certificate work.
-    AdviceOrPin(&'static str),
+    AdviceOrPin(String),
 }
 
 impl Fix {
-    fn of(fault: &TlsFault) -> Self {
+    fn of(fault: &TlsFault, host: &str, has_ca_file: bool) -> Self {
+        let replace = |advice: &str| {
+            let ca_file = if has_ca_file { "" } else { ", and pass the CA's certificate with --ca-file" };
+            Self::AdviceOrPin(format!("{advice}{ca_file}."))
+        };
         match fault {
-            TlsFault::UnknownAuthority { .. } | TlsFault::AuthoritySignature { .. } => Self::Advice(ADD_CA),
-            TlsFault::OtherName { names, .. } if !names.is_empty() => {
-                Self::Advice("Use one of the certificate's names in the URL.")
+            TlsFault::UnknownAuthority { .. } | TlsFault::AuthoritySignature { .. } => Self::Advice(ADD_CA.into()),
+            TlsFault::OtherName { .. } => Self::Advice("Use one of the certificate's names in the URL.".into()),
+            TlsFault::NoName { .. } | TlsFault::AddressAsName { .. } | TlsFault::Version1 => {
+                replace(&format!("Have your CA reissue the certificate with {}", tls::subject_alt_name(host)))
             }
-            TlsFault::NotYetValid(_) => Self::Advice("Correct the clock of this host or of the server."),
-            TlsFault::NotPinned { .. } => Self::AdviceOrPin("All addresses of one name must use either pins or a CA."),
+            TlsFault::NotYetValid(_) => Self::Advice("Correct the clock of this host or of the server.".into()),
+            TlsFault::NotPinned { .. } => {
+                Self::AdviceOrPin("All addresses of one name must use either pins or a CA.".into())
+            }
             TlsFault::Expired(_) | TlsFault::AuthorityNotValid { .. } => {
-                Self::AdviceOrPin("Renew the certificate on the server.")
+                Self::AdviceOrPin("Renew the certificate on the server.".into())
             }
-            _ => Self::AdviceOrPin(
-                "Install a certificate from your CA on the server, and pass the CA's certificate with --ca-file.",
-            ),
+            _ => replace("Install a certificate from your CA on the server"),
         }
     }
 
