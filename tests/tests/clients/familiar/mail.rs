@@ -71,10 +71,23 @@ fn a_familiar_address_does_not_admit_a_user_whom_the_sites_filter_excludes() {
 }
 
 #[test]
+fn an_address_becomes_familiar_however_the_directory_and_the_client_spell_the_name() {
+    let site = Site::start();
+    site.slapd().modify(&site.dn, &[(request::Change::Replace, "uid", &[USER.to_uppercase().as_bytes()])]);
+    let server = MailServer::start(&site, "");
+    let postfix = server.start_postfix();
+    let devices = || [correct(PHONE), Attempt::new(LAPTOP, &USER.to_uppercase(), RIGHT)];
+    assert_eq!(devices().map(|device| server.imap(&device)), [Accepted; 2]);
+    site.block(|attempts| server.send(attempts));
+    assert_eq!(devices().map(|device| [server.imap(&device), smtp(&postfix, &device)]), [[Accepted; 2]; 2]);
+    assert_eq!(server.imap(&correct(HOTEL)), Rejected);
+}
+
+#[test]
 fn the_sql_of_the_file_for_dovecot_2_4_contains_only_a_hash_of_the_username() {
     let file = example("dovecot-2.4/95-familiar.conf");
     let (_, query) = file.split_once("sql_query = ").expect("a query");
-    let variables = query.lines().take(2).flat_map(|line| line.split("%{").skip(1));
+    let variables = query.lines().take(3).flat_map(|line| line.split("%{").skip(1));
     let variables: Vec<_> = variables.filter_map(|rest| rest.split('}').next()).collect();
     assert_eq!(variables, ["user | sha256 | hexlify", "remote_ip"]);
 }
