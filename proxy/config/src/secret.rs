@@ -75,7 +75,7 @@ pub enum NoName {
     Empty,
     #[error("it contains more than one line of text")]
     NotOneLine,
-    #[error("it {0}")]
+    #[error("it {0}; save it as UTF-8")]
     NotText(#[from] NotText),
 }
 
@@ -99,17 +99,20 @@ pub fn account_name(contents: &[u8]) -> Result<String, NoName> {
 pub struct DirectoryPassword(Zeroizing<Vec<u8>>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("it is empty")]
-pub struct NoPassword;
+pub enum NoPassword {
+    #[error("it is empty")]
+    Empty,
+    #[error("it {0}; save it as UTF-8")]
+    NotText(#[from] NotText),
+}
 
 impl DirectoryPassword {
-    /// Reads a password file. Line ends and blank lines are ignored, spaces are not. A file that cannot be decoded as
-    /// text is taken byte for byte.
+    /// Reads a password file. Line ends and blank lines are ignored, spaces are not.
     pub fn from_file_contents(contents: &[u8]) -> Result<Self, NoPassword> {
-        let text = text_file::decode(contents);
-        let line = text_file::value(text.as_ref().map_or(contents, |text| text.as_bytes()));
+        let text = text_file::decode(contents)?;
+        let line = text_file::value(text.as_bytes());
         // A bind without a password succeeds as anonymous at some servers.
-        if line.is_empty() { Err(NoPassword) } else { Ok(Self(Zeroizing::new(line.to_vec()))) }
+        if line.is_empty() { Err(NoPassword::Empty) } else { Ok(Self(Zeroizing::new(line.to_vec()))) }
     }
 
     /// Returns the bytes, for the bind only.
@@ -121,8 +124,6 @@ impl DirectoryPassword {
 /// Something in a password file that is rarely part of a password. It is sent all the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PasswordDoubt {
-    #[error("it is not UTF-8, as if it was saved in Windows-1252 or another code page")]
-    CodePage,
     #[error("it has several lines")]
     SeveralLines,
     #[error("it ends with a space, as `echo PASSWORD > FILE` writes it in cmd")]
@@ -140,7 +141,7 @@ pub enum PasswordDoubt {
 impl PasswordDoubt {
     /// Returns what is doubtful about `password`.
     pub fn of(password: &DirectoryPassword) -> Vec<Self> {
-        let Ok(text) = str::from_utf8(password.expose()) else { return vec![Self::CodePage] };
+        let text = String::from_utf8_lossy(password.expose());
         let word = text.trim();
         let is_in = |quote| word.strip_prefix(quote).is_some_and(|rest| rest.ends_with(quote));
         let is_invisible = |c: char| {
@@ -178,7 +179,7 @@ pub enum AdminTokenError {
     /// A bearer token is one word of visible ASCII (RFC 6750 section 2.1).
     #[error("it contains more than one word of printable ASCII")]
     NotOneWord,
-    #[error("it {0}")]
+    #[error("it {0}; save it as UTF-8")]
     NotText(#[from] NotText),
 }
 
@@ -260,7 +261,7 @@ mod tests {
         for (contents, password) in [("s3cret", "s3cret"), ("a b \n", "a b "), ("x\r\n", "x"), ("x\n\n", "x")] {
             assert_eq!(read(contents.as_bytes()), Ok(password.as_bytes().to_vec()), "{contents:?}");
         }
-        assert_eq!((read(b""), read(b"\n")), (Err(NoPassword), Err(NoPassword)));
+        assert_eq!((read(b""), read(b"\n")), (Err(NoPassword::Empty), Err(NoPassword::Empty)));
         assert_eq!(format!("{:?}", DirectoryPassword::from_file_contents(b"x").unwrap()), "DirectoryPassword(…)");
     }
 

@@ -42,10 +42,6 @@ pub(crate) fn parse(text: &str) -> Result<Node, Problem> {
             format!("reduce it to at most {MAX_TEXT_BYTES} bytes"),
         ));
     }
-    if let Some((before, _)) = text.trim_end_matches('\0').split_once('\0') {
-        let cause = format!("line {} contains a zero byte, as if UTF-16 was appended", before.split('\n').count());
-        return Err(Problem::new("", cause, "save the whole file as UTF-8; `>>` of PowerShell writes UTF-16"));
-    }
     let text = syntax::with_plain_spaces(text);
     limit::check_aliases(&text)?;
     let root = parse_within(&text, limit::of_file())?;

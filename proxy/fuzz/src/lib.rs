@@ -331,11 +331,8 @@ pub fn saved_file(data: &[u8]) {
         {
             assert_eq!(*text, plain);
         }
-        if !text.starts_with('\0') {
-            let wide: Vec<u8> =
-                "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect();
-            assert_eq!(text_file::decode(&wide), Ok(text));
-        }
+        let wide: Vec<u8> = "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect();
+        assert_eq!(text_file::decode(&wide), Ok(text));
     }
     let value = text_file::value(data);
     assert_eq!(text_file::value(value), value);

@@ -26,19 +26,9 @@ pub(super) fn kind(value: &[u8]) -> Kind {
     }
 }
 
-/// Returns where the first binary value begins. Within a text only long ones are recognised, whose second octet cannot
-/// follow the first in UTF-8.
-pub(super) fn start(contents: &[u8]) -> Option<usize> {
-    if matches!(contents, [0x30, 0..=0x80, 0x02, 0x01, ..] | [0x30, 0..=0x80, 0x06, 0x09, ..]) {
-        return Some(0);
-    }
-    (0..contents.len()).find(|at| match &contents[*at..] {
-        [0x30, 0x81, _, first, ..] | [0x30, 0x82, _, _, first, ..] | [0x30, 0x83, _, _, _, first, ..] => {
-            // An INTEGER, an OBJECT IDENTIFIER or a SEQUENCE.
-            matches!(first, 0x02 | 0x06 | 0x30)
-        }
-        _ => false,
-    })
+/// Returns true if `contents` begin with a SEQUENCE. In a text, `0` is never followed by these bytes.
+pub(super) fn is_binary(contents: &[u8]) -> bool {
+    matches!(contents, [0x30, 0x80..=0x84, ..] | [0x30, _, 0x02 | 0x06, ..])
 }
 
 /// Splits `contents` behind its first value. Returns `None` if that is cut off.

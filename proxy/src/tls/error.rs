@@ -1,5 +1,7 @@
 //! What can be wrong with certificates and keys.
 
+use bindproxy_config::text_file::NotText;
+
 pub(super) const SIGN_AS_VERSION_3: &str = "have it signed again with an extension: give `openssl x509 -req` an -extfile \
                                             with a line such as `subjectAltName=DNS:ldap.corp.example`";
 
@@ -15,6 +17,8 @@ pub enum MaterialError {
     EncryptedKey,
     #[error("it is a PKCS#12 archive that has a passphrase, or is of a kind that cannot be read")]
     ClosedArchive,
+    #[error("it {0}")]
+    NotText(#[from] NotText),
     #[error("it is damaged: {0}")]
     Damaged(String),
     #[error("certificate {position} in it cannot be read: {reason}")]
@@ -44,6 +48,7 @@ impl MaterialError {
             Self::ClosedArchive => {
                 "convert it with `openssl pkcs12 -legacy -nodes -in FILE -out FILE.pem`, and use that file instead"
             }
+            Self::NotText(_) => "save it as UTF-8, with all of its parts in PEM format",
             Self::Damaged(_) => "copy the whole file again",
             Self::BadCertificate { .. } => "replace it; check it with `openssl x509 -in FILE -noout -text`",
             Self::Version1 => SIGN_AS_VERSION_3,

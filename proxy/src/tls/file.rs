@@ -1,5 +1,4 @@
-//! Reads the certificates and keys of a file, in whatever form it has them: PEM in any encoding, DER, PKCS#7, PKCS#12,
-//! the base64 of these, or several of them joined.
+//! Reads the certificates and keys of a file in PEM, DER, PKCS#7, or PKCS#12 format.
 
 use bindproxy_config::text_file;
 use p12_keystore::Pkcs12Archive;
@@ -7,7 +6,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::MaterialError;
 use super::der::{self, Kind};
-use super::pem::{self, Part, Section};
+use super::fault::printable;
+use super::pem::{self, Section};
 
 /// More parts than this that are not used are not named.
 const MAX_SKIPPED: usize = 5;
@@ -25,8 +25,6 @@ pub struct MaterialFile {
 /// A part of a file that is not used, although its owner may expect that.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Skipped {
-    #[error("line {0} is not a valid start or end of a certificate, so that certificate is not used")]
-    Stray(usize),
     /// Its settings may forbid what it would be used for here.
     #[error("the certificate in line {0} has OpenSSL trust settings, so it is not used")]
     TrustSettings(usize),
@@ -39,7 +37,6 @@ pub enum Skipped {
 impl Skipped {
     pub fn remedy(&self) -> &'static str {
         match self {
-            Self::Stray(_) => "copy it again, from `-----BEGIN CERTIFICATE-----` to `-----END CERTIFICATE-----`",
             Self::TrustSettings(_) => "replace it with the output of `openssl x509 -in FILE`, which omits them",
             Self::Section { .. } => "remove it",
             Self::FurtherKey => "remove the others",
@@ -61,13 +58,6 @@ impl MaterialFile {
     pub fn read(contents: &[u8]) -> Self {
         let mut file = Self::default();
         file.damage = file.add_all(contents).err();
-        if file.certificates.is_empty()
-            && file.keys.is_empty()
-            && let Some(octets) = pem::base64(&text_file::ascii(contents))
-            && der::start(&octets) == Some(0)
-        {
-            file.damage = file.add_all(&octets).err();
-        }
         file
     }
 
@@ -91,44 +81,33 @@ impl MaterialFile {
     }
 
     fn add_all(&mut self, mut contents: &[u8]) -> Result<(), MaterialError> {
-        loop {
-            let (text, binary) = contents.split_at(der::start(contents).unwrap_or(contents.len()));
-            pem::read(&text_file::ascii(text), |part| match part {
-                Part::Section(section) => self.add_section(&section),
-                Part::Stray { line } => {
-                    self.skip(Skipped::Stray(line));
-                    Ok(())
-                }
-            })?;
-            if binary.is_empty() {
-                return Ok(());
-            }
-            let (value, rest) = der::split(binary).ok_or_else(|| damaged("it is binary (DER) and cut off"))?;
-            self.add_value(value)?;
-            contents = rest;
+        if !der::is_binary(contents) {
+            let text = text_file::decode_lossy(contents)?;
+            return pem::sections(&text)?.iter().try_for_each(|section| self.add_section(section));
         }
+        while !contents.is_empty() {
+            let value = der::split(contents).filter(|_| der::is_binary(contents));
+            let (value, rest) = value.ok_or_else(|| damaged("it is binary (DER), and cut off or followed by text"))?;
+            self.add_value(value)?;
+            // A download or an editor may have added a line end.
+            contents = rest.trim_ascii_start();
+        }
+        Ok(())
     }
 
-    fn add_section(&mut self, section: &Section) -> Result<(), MaterialError> {
+    fn add_section(&mut self, section: &Section<'_>) -> Result<(), MaterialError> {
         let line = section.line;
-        match section.label.as_str() {
-            "ENCRYPTED PRIVATE KEY" => self.add_key(Err(MaterialError::EncryptedKey)),
-            "PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY" if section.body.contains("Proc-Type: 4,ENCRYPTED") => {
-                self.add_key(Err(MaterialError::EncryptedKey));
-            }
-            "PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY" => self.add_key(key(&section.octets()?)),
+        match section.label {
+            pem::ENCRYPTED_KEY => self.add_key(Err(MaterialError::EncryptedKey)),
+            "PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY" => self.add_key(key(&section.octets)),
             // The certificate services of Windows label PKCS#7 as CERTIFICATE, so the contents decide.
             "CERTIFICATE" | "X509 CERTIFICATE" | "PKCS7" | "PKCS #7 SIGNED DATA" | "CMS" | "PKCS12" => {
-                self.add_value(&section.octets()?)?;
+                self.add_value(&section.octets)?;
             }
             "TRUSTED CERTIFICATE" => self.skip(Skipped::TrustSettings(line)),
             // OpenSSL writes these beside keys.
             "EC PARAMETERS" | "DH PARAMETERS" => {}
-            label => {
-                // After a BEGIN line without its dashes, the label runs on into the body.
-                let words = label.split(' ').take_while(|word| word.len() < 16 && !word.contains(char::is_control));
-                self.skip(Skipped::Section { line, label: words.take(4).collect::<Vec<_>>().join(" ") });
-            }
+            label => self.skip(Skipped::Section { line, label: printable(label) }),
         }
         Ok(())
     }

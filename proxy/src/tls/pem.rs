@@ -1,89 +1,52 @@
-//! Finds the sections of a PEM text (RFC 7468), also if it was indented, joined without line ends, or put on one line.
+//! Reads the sections of a PEM text (RFC 7468), and fails if one is lost.
 
-use base64::Engine as _;
-use base64::alphabet::STANDARD;
-use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use rustls::pki_types::pem::{self, PemObject as _, SectionKind};
 use zeroize::Zeroizing;
 
 use super::MaterialError;
 
-const BEGIN: &str = "-----BEGIN ";
-const END: &str = "-----END ";
-const DASHES: &str = "-----";
+/// The library skips sections with a label that it does not know, such as PKCS7. So it gets this label for all.
+const KNOWN_LABEL: &str = "PRIVATE KEY";
+pub(super) const ENCRYPTED_KEY: &str = "ENCRYPTED PRIVATE KEY";
 
-const BASE64: GeneralPurpose = GeneralPurpose::new(
-    &STANDARD,
-    GeneralPurposeConfig::new()
-        .with_decode_padding_mode(DecodePaddingMode::Indifferent)
-        .with_decode_allow_trailing_bits(true),
-);
-
-/// A part of the text. Lines are counted from 1.
-pub(super) enum Part {
-    Section(Section),
-    /// A line that names the start or the end of a certificate, but belongs to no section.
-    Stray {
-        line: usize,
-    },
-}
-
-pub(super) struct Section {
+pub(super) struct Section<'a> {
+    /// Counted from 1.
     pub(super) line: usize,
-    pub(super) label: String,
-    pub(super) body: Zeroizing<String>,
+    pub(super) label: &'a str,
+    pub(super) octets: Zeroizing<Vec<u8>>,
 }
 
-impl Section {
-    pub(super) fn octets(&self) -> Result<Zeroizing<Vec<u8>>, MaterialError> {
-        base64(&self.body).ok_or_else(|| damaged(self.line, "is not base64"))
-    }
-}
-
-/// Decodes base64 with any white space in it.
-pub(super) fn base64(text: &str) -> Option<Zeroizing<Vec<u8>>> {
-    let text = Zeroizing::new(text.split_ascii_whitespace().collect::<String>());
-    BASE64.decode(&*text).ok().map(Zeroizing::new)
-}
-
-/// Gives each part of `text` to `take`, until one is damaged. Sections behind `#` are comments.
-pub(super) fn read(text: &str, mut take: impl FnMut(Part) -> Result<(), MaterialError>) -> Result<(), MaterialError> {
-    let mut open: Option<Section> = None;
-    for (line, mut rest) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
-        while !rest.is_empty() {
-            rest = rest.trim_start();
-            if let Some(mut section) = open.take() {
-                let (body, end) = rest.split_at(rest.find(END).unwrap_or(rest.len()));
-                if body.contains(BEGIN) {
-                    return Err(damaged(section.line, "has no END line"));
-                }
-                section.body.push_str(body);
-                if end.is_empty() {
-                    open = Some(section);
-                    break;
-                }
-                let after = marker(end, END).filter(|(label, _)| *label == section.label);
-                (_, rest) = after.ok_or_else(|| damaged(section.line, "has the END line of another"))?;
-                take(Part::Section(section))?;
-            } else if let Some((label, after)) = marker(rest, BEGIN) {
-                open = Some(Section { line, label: label.to_owned(), body: Zeroizing::default() });
-                rest = after;
-            } else {
-                if !rest.starts_with('#') && (rest.contains("BEGIN CERTIFICATE") || rest.contains("END CERTIFICATE")) {
-                    take(Part::Stray { line })?;
-                }
-                break;
-            }
+/// Errors quote nothing, because the text may be a key.
+pub(super) fn sections(text: &str) -> Result<Vec<Section<'_>>, MaterialError> {
+    let mut sections: Vec<Section<'_>> = Vec::new();
+    let mut ends = 0;
+    let mut trimmed = Zeroizing::new(String::new());
+    for (line, text) in (1..).zip(text.lines().map(str::trim)).filter(|(_, text)| !text.starts_with('#')) {
+        let label_after = |start| text.strip_prefix(start)?.strip_suffix("-----").filter(|label| !label.contains('-'));
+        if let Some(label) = label_after("-----BEGIN ") {
+            sections.push(Section { line, label, octets: Zeroizing::default() });
+            *trimmed += &format!("-----BEGIN {KNOWN_LABEL}-----");
+        } else if label_after("-----END ").is_some() {
+            ends += 1;
+            *trimmed += &format!("-----END {KNOWN_LABEL}-----");
+        } else if ["BEGIN CERTIFICATE", "END CERTIFICATE", "-----BEGIN", "-----END"].iter().any(|it| text.contains(it))
+        {
+            return Err(MaterialError::Damaged(format!("line {line} is not a valid BEGIN or END line")));
+        } else if let Some(section) = sections.last_mut().filter(|_| text.starts_with("Proc-Type: 4,ENCRYPTED")) {
+            section.label = ENCRYPTED_KEY;
+        } else if !text.starts_with("DEK-Info:") {
+            *trimmed += text;
         }
+        trimmed.push('\n');
     }
-    open.map_or(Ok(()), |section| Err(damaged(section.line, "has no END line")))
-}
-
-/// Returns the label of the BEGIN or END line with which `text` starts, and what follows it.
-fn marker<'t>(text: &'t str, start: &str) -> Option<(&'t str, &'t str)> {
-    text.strip_prefix(start)?.split_once(DASHES)
-}
-
-/// The text itself is not quoted, because it may be a key.
-fn damaged(line: usize, what: &str) -> MaterialError {
-    MaterialError::Damaged(format!("the section in line {line} {what}"))
+    let read: Result<Vec<_>, _> = <(SectionKind, Vec<u8>)>::pem_slice_iter(trimmed.as_bytes()).collect();
+    let cause = match read {
+        Ok(read) if read.len() == sections.len() && ends == sections.len() => {
+            sections.iter_mut().zip(read).for_each(|(section, (_, octets))| *section.octets = octets);
+            return Ok(sections);
+        }
+        Err(pem::Error::Base64Decode(_)) => "a section is not base64",
+        Ok(_) | Err(_) => "a section lacks its BEGIN or END line",
+    };
+    Err(MaterialError::Damaged(cause.to_owned()))
 }

@@ -83,7 +83,7 @@ fn a_missing_file_a_folder_and_a_wrong_encoding_are_explained() {
     for (file, cause) in [
         ("none.yaml", "none.yaml cannot be read: No such file or directory (os error 2)"),
         (".", ". cannot be read: it is not a regular file"),
-        ("latin1.yaml", "latin1.yaml is not UTF-8 from byte 5 on"),
+        ("latin1.yaml", "latin1.yaml is not UTF-8 text in line 1"),
     ] {
         let (status, _, err) = texts(&bindproxy(&folder).args(["check", "--config", file]).output().unwrap());
         assert_eq!(status, Some(2), "{file}");

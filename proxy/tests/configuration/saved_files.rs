@@ -96,9 +96,36 @@ fn a_configuration_is_read_in_every_encoding() {
         let loaded = config::load(&folder.path().join("c.yaml"));
         assert_eq!(loaded.unwrap_or_else(|problems| panic!("{form}: {problems}")).hash, clean, "{form}");
     }
-    folder.write("c.yaml", [BASE.as_bytes(), &saved::utf_16("cache: {}\r\n")].concat());
-    let told = config::load(&folder.path().join("c.yaml")).unwrap_err().to_string();
-    assert!(told.starts_with("line 3 contains a zero byte, as if UTF-16 was appended"), "{told}");
+}
+
+#[test]
+fn another_encoding_is_an_error_that_says_to_save_the_file_as_utf_8() {
+    let chain = Chain::new();
+    let configuration = text("", "") + SECRETS;
+    let encodings: [fn(&str) -> Vec<u8>; 3] = [
+        saved::utf_16,
+        |text| format!("{BOM}{text}").chars().flat_map(|c| u32::from(c).to_le_bytes()).collect(),
+        |text| [text.as_bytes(), &saved::utf_16(&format!("{BOM}{text}"))].concat(),
+    ];
+    let files = [
+        ("c.yaml", configuration.as_str()),
+        ("directory.name", "cn=reader\n"),
+        ("directory.password", "s3cret\n"),
+        ("admin.token", "0123456789abcdef\n"),
+        ("hash.key", HASH_KEY),
+        ("ca.crt", &chain.root),
+        ("server.key", &chain.key),
+    ];
+    let others = files.iter().flat_map(|(file, text)| encodings.map(|encode| (*file, encode(text))));
+    for (file, contents) in others.chain([("directory.password", b"s3cret-Gr\xfc\xdfe".to_vec())]) {
+        let folder = chain.folder();
+        for (file, text) in files {
+            folder.write(file, text);
+        }
+        folder.write(file, contents);
+        let told = config::load(&folder.path().join("c.yaml")).unwrap_err().to_string();
+        assert!(told.contains(file) && told.contains(" as UTF-8") && !told.contains("s3cret"), "{told}");
+    }
 }
 
 #[test]
@@ -107,7 +134,6 @@ fn a_doubtful_password_is_used_as_it_is_and_named() {
     for (password, cause) in [
         (&b"s3cret "[..], "it ends with a space"),
         (b" s3cret", "it begins with a space"),
-        (b"s3cret-Gr\xfc\xdfe", "Windows-1252"),
         (b"\"s3cret\"", "it is in quotes"),
         (b"reader\ns3cret", "it has several lines"),
         (b"s3cret\x1a", "invisible"),
@@ -186,9 +212,6 @@ fn unused_parts_of_a_certificate_or_key_file_get_a_warning() {
     let trusted = String::from_utf8(openssl("x509 -in IN -addreject serverAuth", &other)).unwrap();
     for (part, cause) in [
         (behind("#"), None),
-        (behind(">"), Some("line 1 is not a valid start or end of a certificate")),
-        (other.replace("-----", "\u{2014}\u{2013}"), Some("line 1 is not a valid start")),
-        (other.split_once('\n').unwrap().1.to_owned(), Some("is not a valid start or end")),
         (trusted, Some("the certificate in line 1 has OpenSSL trust settings")),
         (other.replace("CERTIFICATE", "X509 CRL"), Some("the section X509 CRL in line 1 is not used")),
     ] {
@@ -209,17 +232,27 @@ fn unused_parts_of_a_certificate_or_key_file_get_a_warning() {
 }
 
 #[test]
-fn a_part_that_is_cut_off_fails_the_file() {
+fn a_part_that_would_be_lost_fails_the_file() {
     let Chain { root, issuing, .. } = Chain::new();
     let der = openssl("x509 -in IN -outform DER", &issuing);
     let pkcs7 = openssl("crl2pkcs7 -nocrl -certfile IN -outform DER", root.clone() + &issuing);
-    assert_eq!(tls::certificates(&[root.as_bytes(), &der].concat()).unwrap().len(), 2);
-    for cut in [&der[..200], &pkcs7[..pkcs7.len() - 200], &issuing.as_bytes()[..200]] {
-        let read = tls::certificates(&[root.as_bytes(), cut].concat());
+    let quoted: Vec<_> = issuing.lines().map(|line| format!("> {line}\n")).collect();
+    for damaged in [
+        &issuing[..200],
+        issuing.split_once('\n').unwrap().1,
+        &issuing.replace("-----", "\u{2014}\u{2013}"),
+        &issuing.replace('\n', " "),
+        &quoted.concat(),
+    ] {
+        for contents in [format!("{root}{damaged}"), format!("{damaged}\n{root}")] {
+            let read = tls::certificates(contents.as_bytes());
+            assert!(matches!(read, Err(tls::MaterialError::Damaged(_))), "{contents}: {read:?}");
+        }
+    }
+    for cut in [&der[..200], &pkcs7[..pkcs7.len() - 200], &[&der, root.as_bytes()].concat()] {
+        let read = tls::certificates(cut);
         assert!(matches!(read, Err(tls::MaterialError::Damaged(_))), "{read:?}");
     }
-    let read = tls::certificates(format!("{}\n{root}", &issuing[..200]).as_bytes());
-    assert!(matches!(read, Err(tls::MaterialError::Damaged(_))), "{read:?}");
 }
 
 /// Returns the arguments of the `openssl` command in a remedy.
@@ -288,14 +321,15 @@ proptest! {
     }
 
     #[test]
-    fn joined_files_of_any_forms_lose_no_certificate(picks in prop::collection::vec(any::<prop::sample::Index>(), 1..5)) {
-        // Base64 alone has no start by which it could be found in another text.
-        let forms: Vec<_> = SAMPLES.iter().filter(|(form, _)| !form.ends_with("alone")).collect();
+    fn joined_files_of_any_forms_lose_no_certificate_without_an_error(picks in prop::collection::vec(any::<prop::sample::Index>(), 1..5)) {
+        let forms: Vec<_> = SAMPLES.iter().collect();
         let joined: Vec<u8> = picks.iter().flat_map(|pick| pick.get(&forms).1.clone()).collect();
         let one = tls::certificates(&SAMPLES[0].1).unwrap();
         let expected: Vec<_> = picks.iter().flat_map(|_| one.clone()).collect();
         let names: Vec<_> = picks.iter().map(|pick| pick.get(&forms).0).collect();
-        prop_assert_eq!(tls::certificates(&joined), Ok(expected), "{:?}", names);
+        if let Ok(read) = tls::certificates(&joined) {
+            prop_assert_eq!(read, expected, "{:?}", names);
+        }
     }
 
     #[test]

@@ -25,9 +25,7 @@ pub fn texts(text: &str) -> Forms {
         ("with a BOM", marked.clone().into()),
         ("with two BOMs", format!("{BOM}{marked}").into()),
         ("UTF-16", utf_16(&marked)),
-        ("UTF-16 without a BOM", utf_16(&windows)),
         ("UTF-16 big-endian", marked.encode_utf16().flat_map(u16::to_be_bytes).collect()),
-        ("UTF-32", marked.chars().flat_map(|c| u32::from(c).to_le_bytes()).collect()),
     ]
 }
 
@@ -40,13 +38,11 @@ pub fn certificates(pems: &[&str]) -> Forms {
     let mut forms = pem_texts(&whole);
     forms.extend([
         ("a BOM before each", each(&|pem| format!("{BOM}{pem}").into())),
-        ("joined without line ends", each(&|pem| pem.trim_end().into())),
-        ("UTF-16 appended to UTF-8", [pems[0].as_bytes(), &utf_16(&format!("{BOM}{}", pems[1..].concat()))].concat()),
+        ("with a comment in Latin-1", each(&|pem| [b"friendlyName: M\xfcller\n", pem.as_bytes()].concat())),
         ("with a description", each(&|pem| openssl("x509 -in IN -text", pem))),
         ("DER", each(&|pem| openssl("x509 -in IN -outform DER", pem))),
         ("PKCS#7 in DER", pkcs7("DER")),
         ("PKCS#7 labelled as by Windows", base64_pkcs7.replace("PKCS7-----", "CERTIFICATE-----").into()),
-        ("PKCS#7 in base64 alone", without_markers(&base64_pkcs7)),
         ("PKCS#7 in base64", base64_pkcs7.into()),
     ]);
     forms
@@ -56,7 +52,6 @@ pub fn certificates(pems: &[&str]) -> Forms {
 pub fn keys(pem: &str) -> Forms {
     let mut forms = pem_texts(pem);
     forms.extend([
-        ("base64 alone", without_markers(pem)),
         ("traditional", openssl("pkey -in IN -traditional", pem)),
         ("traditional DER", openssl("pkey -in IN -outform DER", pem)),
         ("PKCS#8 in DER", openssl("pkcs8 -in IN -topk8 -nocrypt -outform DER", pem)),
@@ -76,13 +71,6 @@ pub fn openssl(arguments: &str, input: impl AsRef<[u8]>) -> Vec<u8> {
 
 fn pem_texts(pem: &str) -> Forms {
     let mut forms = texts(pem.trim_end());
-    forms.extend([
-        ("indented", pem.lines().flat_map(|line| format!("    {line}\n").into_bytes()).collect()),
-        ("on one line", pem.replace('\n', " ").into()),
-    ]);
+    forms.push(("indented", pem.lines().flat_map(|line| format!("    {line}\n").into_bytes()).collect()));
     forms
-}
-
-fn without_markers(pem: &str) -> Vec<u8> {
-    pem.lines().filter(|line| !line.starts_with('-')).collect::<Vec<_>>().join("\n").into()
 }

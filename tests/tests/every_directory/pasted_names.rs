@@ -112,10 +112,9 @@ fn a_flush_of_several_people_lists_those_with_an_account_and_flushes_nobody() {
         assert_eq!(login(&proxy.endpoint(), &dn, "old"), 49);
         dn
     });
-    let both: [&[&str]; 13] = [
+    let both: [&[&str]; 12] = [
         &["=?UTF-8?Q?Marchand=2C_Odil=C3=A9?= <omarchand@mail.example>, Piet Vroom <pvroom@mail.example>"],
         &["To: =?utf-8?B?T2RpbMOp?=\r\n\t<omarchand@mail.example>\r\nCc: pvroom@mail.example"],
-        &["=?UTF-8?Q?Piet_Vroom?=, Odile Marchand <omarchand@mail.example>"],
         &["omarchand", "pvroom"],
         &["omarchand\r\nno-such-login\r\npvroom\r\n"],
         &["omarchand,", "pvroom."],

@@ -67,8 +67,7 @@ pub(super) fn contents(files: &[NewFile]) -> Result<(Config, Hashes), ClusterErr
 }
 
 fn is_certificate(contents: &[u8]) -> bool {
-    let text = text_file::ascii(contents);
-    text.contains("BEGIN CERTIFICATE") && !text.contains("PRIVATE KEY")
+    text_file::decode_lossy(contents).is_ok_and(|it| it.contains("BEGIN CERTIFICATE") && !it.contains("PRIVATE KEY"))
 }
 
 fn secrecy_of(path: &Path) -> Secrecy {

@@ -35,7 +35,8 @@ pub(super) fn is_plain(text: &str) -> bool {
 
 /// Returns one word of a POSIX shell.
 pub(super) fn shell(text: &str) -> String {
-    if is_plain(text) { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+    // A NUL is the only cause of an error.
+    shlex::Quoter::new().allow_nul(true).quote(text).unwrap_or_default().into_owned()
 }
 
 pub(in crate::cli) fn shell_path(path: &Path) -> String {

@@ -220,7 +220,7 @@ impl TlsFiles<'_> {
                 // If no certificate was found because a part of the file was skipped, name that part. Its warning would
                 // be lost, because warnings are not shown when there are problems.
                 let (cause, remedy) = match (&error, skipped.first()) {
-                    (MaterialError::NoCertificate, Some(part @ (Skipped::Stray(_) | Skipped::TrustSettings(_)))) => {
+                    (MaterialError::NoCertificate, Some(part @ Skipped::TrustSettings(_))) => {
                         (part.to_string(), part.remedy())
                     }
                     _ => (error.to_string(), error.remedy()),

@@ -224,7 +224,7 @@ fn addresses(text: &str) -> Vec<&str> {
 
 fn begins_like_dn(text: &str) -> bool {
     let is_attribute = |name: &str| name.trim_end().chars().all(|c| c.is_ascii_alphanumeric() || "-.".contains(c));
-    text.split_once('=').is_some_and(|(name, _)| is_attribute(name))
+    text.split_once('=').is_some_and(|(name, _)| !name.is_empty() && is_attribute(name))
 }
 
 /// Returns the address of `Alice Moreau <alice@corp.example>` or of a `mailto:` link, or else all of `text`.
@@ -260,7 +260,6 @@ mod tests {
             ("Alice Moreau [mailto:alice@corp.example]", "alice@corp.example"),
             ("Alice Moreau (alice@corp.example)", "alice@corp.example"),
             ("To: =?UTF-8?Q?Moreau=2C_Alice?=\n <alice@corp.example>", "alice@corp.example"),
-            ("=?UTF-8?B?Wm/Dqw==?= =?ISO-8859-1?Q?_M=FC?=\n =?UTF-8?Q?ller?=", "Zoë Müller"),
             ("dn: uid=alice,dc=corp\n", "uid=alice,dc=corp"),
             ("# alice, corp\r\ndn: uid=alice,d\r\n c=corp\r\nuid: alice", "uid=alice,dc=corp"),
             ("dn:: Y249Wm/DqyxkYz1jb3Jw", "cn=Zoë,dc=corp"),
