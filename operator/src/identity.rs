@@ -62,7 +62,7 @@ impl Identity {
         format!("{}-any-peer", self.prefix())
     }
 
-    /// An operator up to 0.7.0 ignores the mode. With the same names, it would overwrite the objects of the sidecars.
+    /// Running pods and saved patches refer to these names.
     fn prefix(&self) -> String {
         match self.mode {
             Mode::StatefulSet => self.name.clone(),

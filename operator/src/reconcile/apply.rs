@@ -388,7 +388,7 @@ impl Wanted {
 
 /// Returns true if `there` contains everything in `wanted`. Lists must have the same items: if another client adds one,
 /// the cost is an unnecessary apply.
-pub(super) fn holds(there: &Value, wanted: &Value) -> bool {
+fn holds(there: &Value, wanted: &Value) -> bool {
     match (there, wanted) {
         (Value::Object(there), Value::Object(wanted)) => wanted.iter().all(|(key, value)| match there.get(key) {
             None => is_empty(value),

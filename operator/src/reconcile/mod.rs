@@ -22,7 +22,6 @@ pub(crate) mod config_refresh;
 pub mod dereference;
 pub(crate) mod events;
 pub(crate) mod failure;
-pub mod keep_pods;
 mod member_quota;
 pub(crate) mod note_releases;
 pub(crate) mod observation;
@@ -325,9 +324,6 @@ async fn apply_stateful_set(
         Err(refusal) => return Ok(Err(refusal)),
     };
     revisions::keep_servers_reachable(validated, &mut objects, ours, status);
-    if let Some(existing) = &ours.stateful_set {
-        keep_pods::keep_pods(&validated.spec, &mut objects.stateful_set, existing);
-    }
     let (set, faults) = applier.apply(objects, earlier).await?;
     Ok(Ok((set.map(|set| Workloads { main: AppliedWorkload::StatefulSet(Box::new(set)), member: None }), faults)))
 }

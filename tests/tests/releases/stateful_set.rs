@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use bindproxy_operator::owned::Ours;
 use bindproxy_operator::reconcile::build::{RESTART_HASH, build};
-use bindproxy_operator::reconcile::keep_pods::keep_pods;
 use bindproxy_operator::reconcile::revisions::make_room;
 use bindproxy_tests::releases::{self, Release};
 use kube_cel::apply_defaults;
@@ -37,16 +36,9 @@ fn before_and_after(release: Release) -> (Value, Value) {
     let proxy = validated("the minimal BindProxy", &apply_defaults(&schema_of(&current_crd()), &stored));
     let existing = Arc::new(serde_json::from_value(before.clone()).unwrap());
     let mut objects = build(&proxy).unwrap();
-    make_room(
-        &proxy,
-        &mut objects,
-        &Ours { stateful_set: Some(Arc::clone(&existing)), ..Ours::default() },
-        Default::default(),
-    )
-    .unwrap();
-    let mut after = objects.stateful_set;
-    keep_pods(&proxy.spec, &mut after, &existing);
-    (before, serde_json::to_value(after).unwrap())
+    make_room(&proxy, &mut objects, &Ours { stateful_set: Some(existing), ..Ours::default() }, Default::default())
+        .unwrap();
+    (before, serde_json::to_value(objects.stateful_set).unwrap())
 }
 
 #[test]

@@ -36,9 +36,7 @@ use crate::rights::Right;
 pub use cluster_secret::{ClusterMaterial, cluster_secret};
 pub use member::member;
 pub use objects::{Objects, SidecarObjects};
-pub use pod_template::{
-    OWN_PORT_NAMES, PEERS_SERVICE_VARIABLE, REQUIRE_DIRECTORY_VARIABLE, RESTART_HASH, pod_template,
-};
+pub use pod_template::{OWN_PORT_NAMES, RESTART_HASH, pod_template};
 pub use sidecar::{is_current, revision_of, sidecar, token_of, with_token};
 
 pub use crate::sidecar_pod::CONTAINER;

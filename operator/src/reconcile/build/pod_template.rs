@@ -109,7 +109,6 @@ fn pod_security_context(ids: PodIds) -> PodSecurityContext {
 }
 
 pub(super) fn container(proxy: &ValidatedBindProxy, resources: Option<ResourceRequirements>) -> Container {
-    // Images up to 0.5.0 ignore the parameter.
     let readiness_path = format!("/readyz?requireDirectory={}", proxy.spec.rollout.require_directory);
     Container {
         name: CONTAINER.to_owned(),
@@ -137,10 +136,8 @@ pub(super) fn container(proxy: &ValidatedBindProxy, resources: Option<ResourceRe
     }
 }
 
-/// Images up to 0.6.0 ignore this variable, whereas they would refuse an option or a field.
-pub const REQUIRE_DIRECTORY_VARIABLE: &str = "BINDPROXY_REQUIRE_DIRECTORY";
-/// Images up to 0.7.0 ignore this variable. In `cluster.discovery`, the Service would replace pinned pods.
-pub const PEERS_SERVICE_VARIABLE: &str = bindproxy_config::overrides::PEERS_SERVICE_VARIABLE;
+pub(super) const REQUIRE_DIRECTORY_VARIABLE: &str = "BINDPROXY_REQUIRE_DIRECTORY";
+pub(super) const PEERS_SERVICE_VARIABLE: &str = bindproxy_config::overrides::PEERS_SERVICE_VARIABLE;
 
 pub(super) fn variable(name: &str, value: &str) -> EnvVar {
     EnvVar { name: name.to_owned(), value: Some(value.to_owned()), value_from: None }

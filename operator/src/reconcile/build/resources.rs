@@ -25,10 +25,6 @@ const BYTES_PER_CONNECTION: u64 = 96 * KIB;
 /// All long requests share a memory budget of this size, or of `limits.maxMessageBytes` if that is larger.
 const REQUEST_BUDGET_BYTES: u64 = 32 * MIB;
 const COPIES_OF_A_REQUEST: u64 = 3;
-/// Releases up to a7f345f have no such budget. They get room for this many requests of the greatest length.
-const REQUESTS_WITHOUT_BUDGET: u64 = 64;
-/// The default of `limits.maxMessageBytes` in those releases.
-const EARLIER_MAX_MESSAGE_BYTES: u64 = MIB;
 /// The connections that one pod of an application is assumed to open at most.
 const SIDECAR_CONNECTIONS: i32 = 1_000;
 
@@ -71,18 +67,9 @@ fn memory_bytes(spec: &BindProxySpec, connections: i32) -> u64 {
     bytes.into_iter().fold(0, u64::saturating_add)
 }
 
-/// Returns the memory for long requests.
-///
-/// A pinned image may be of any release, including one without the budget, and another memory limit would replace its
-/// pods. So it keeps the formula of those releases. With what `PROCESS_BYTES` has to spare, that is enough for a later
-/// release too.
 fn long_request_bytes(spec: &BindProxySpec) -> u64 {
     let longest = spec.limits.max_message_bytes.and_then(|bytes| u64::try_from(bytes).ok());
-    if spec.image.as_ref().is_some_and(|image| image.tag.is_some() || image.digest.is_some()) {
-        REQUESTS_WITHOUT_BUDGET * longest.unwrap_or(EARLIER_MAX_MESSAGE_BYTES)
-    } else {
-        COPIES_OF_A_REQUEST * longest.unwrap_or(Limits::DEFAULT_MESSAGE_BYTES.into()).max(REQUEST_BUDGET_BYTES)
-    }
+    COPIES_OF_A_REQUEST * longest.unwrap_or(Limits::DEFAULT_MESSAGE_BYTES.into()).max(REQUEST_BUDGET_BYTES)
 }
 
 #[cfg(test)]
@@ -101,8 +88,7 @@ mod tests {
             ("limits: {maxConnectionsPerPod: 100000}", 16),
             ("limits: {maxMessageBytes: 67108864}", 2),
             ("limits: {maxMessageBytes: 1073741824}", 8),
-            ("image: {tag: a7f345f}", 2),
-            ("image: {tag: a7f345f}\nlimits: {maxMessageBytes: 67108864}", 8),
+            ("image: {tag: 0.9.0}\nlimits: {maxMessageBytes: 67108864}", 2),
             ("cache: {maxEntries: 2147483647}\nlimits: {maxConnectionsPerPod: 2147483647}", 262_144),
         ] {
             let spec = serde_saphyr::from_str(&format!("{MINIMAL}\n{bounds}")).unwrap();

@@ -25,8 +25,8 @@ const NAMESPACE_VARIABLE: &str = "SIDECAR_NAMESPACE";
 
 /// Builds the sidecar whose configuration is in `config_map`.
 ///
-/// Its revision consists of two hashes. The first is the whole revision of 0.8.0, so an upgrade of the operator alone
-/// outdates no pod. The second does not depend on the namespace, so a saved patch is current in every namespace.
+/// Its revision consists of two hashes. Running pods and saved patches carry both, and would all be outdated if the
+/// form changed. The second does not depend on the namespace, so a saved patch is current in every namespace.
 pub fn sidecar(proxy: &ValidatedBindProxy, config_map: &str) -> Sidecar {
     let mut container = container(proxy);
     let files = json!(volume(proxy, config_map));

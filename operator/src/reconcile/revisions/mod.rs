@@ -70,7 +70,7 @@ pub fn make_room(
         if is_unused(existing, ours) {
             earlier.unused.push(Arc::clone(existing));
         } else if let Some((kept, held_back)) =
-            shape_of(existing, ours).and_then(|old| carried_over(proxy, existing, &old, &shape))
+            shape_of(existing).and_then(|old| carried_over(proxy, existing, &old, &shape))
         {
             old_pods_use_other_servers |= is_mounted(existing, ours)
                 && held_back.iter().any(|section| SECTIONS_WITH_SERVERS.contains(&section.as_str()));
@@ -137,9 +137,9 @@ fn config_map_name(identity: &Identity, shape: &Shape, ours: &Ours) -> String {
     let present = present.and_then(|present| mounted_config_map(present.spec.as_ref()?)).filter(|name| {
         // The template may have been edited by hand.
         identity.is_config_map(name)
-            && ours.config_map(name).is_none_or(|existing| shape_of(existing, ours).as_ref() == Some(shape))
+            && ours.config_map(name).is_none_or(|existing| shape_of(existing).as_ref() == Some(shape))
     });
-    let fitting = || ours.config_maps.iter().find(|existing| shape_of(existing, ours).as_ref() == Some(shape));
+    let fitting = || ours.config_maps.iter().find(|existing| shape_of(existing).as_ref() == Some(shape));
     present.map(str::to_owned).or_else(|| fitting().map(|existing| existing.name_any())).unwrap_or_else(|| {
         if ours.stateful_set.is_none() && ours.config_maps.is_empty() && ours.pods.is_empty() {
             identity.config_map()
@@ -149,12 +149,8 @@ fn config_map_name(identity: &Identity, shape: &Shape, ours: &Ours) -> String {
     })
 }
 
-/// The operators up to a7f345f wrote no annotation. Their only ConfigMap is for the pods of the StatefulSet's template.
-fn shape_of(config_map: &ConfigMap, ours: &Ours) -> Option<Shape> {
-    config_map.annotations().get(SHAPE_ANNOTATION).and_then(|noted| serde_json::from_str(noted).ok()).or_else(|| {
-        let template = template(ours.stateful_set.as_ref()?)?;
-        (mounted_config_map(template.spec.as_ref()?)? == config_map.name_any()).then(|| Shape::of(template))
-    })
+fn shape_of(config_map: &ConfigMap) -> Option<Shape> {
+    serde_json::from_str(config_map.annotations().get(SHAPE_ANNOTATION)?).ok()
 }
 
 /// Refuses a spec that adds a field which the pods' release does not know. Pods that are pinned to that release would

@@ -81,7 +81,7 @@ fn lacks_file(value: &Value, files: &Files) -> bool {
 
 /// Estimates the release of an image, because its pod cannot report it before it has a configuration.
 fn release_of(image: &str, proxy: &ValidatedBindProxy, ours: &Ours) -> Release {
-    let of_image = ours.config_maps.iter().filter(|it| shape_of(it, ours).is_some_and(|shape| shape.image == image));
+    let of_image = ours.config_maps.iter().filter(|it| shape_of(it).is_some_and(|shape| shape.image == image));
     let reported = of_image.filter_map(|it| Release::noted_on(it)).min();
     let without_digest = image.split_once('@').map_or(image, |(rest, _)| rest);
     let tagged = without_digest.rsplit_once(':').and_then(|(_, tag)| Release::named(tag.trim_start_matches('v')));

@@ -34,6 +34,6 @@ pub fn make_room(proxy: &ValidatedBindProxy, wanted: &mut ConfigMap, ours: &Ours
     spare.sort_by_key(|existing| Reverse(existing.metadata.creation_timestamp.clone()));
     let unused = spare.split_off(spare.len().min(KEPT_WITHOUT_PODS));
     kept.extend(spare);
-    let carry = |existing: &Arc<ConfigMap>| Some(carried_over(proxy, existing, &shape_of(existing, ours)?, &shape)?.0);
+    let carry = |existing: &Arc<ConfigMap>| Some(carried_over(proxy, existing, &shape_of(existing)?, &shape)?.0);
     Ok(Earlier { kept: kept.into_iter().filter_map(carry).collect(), unused: unused.into_iter().cloned().collect() })
 }

@@ -139,11 +139,9 @@ fn an_old_pod_gets_the_changes_that_fit_it_and_no_others() {
 fn neither_an_update_of_the_operator_nor_a_reverted_change_replaces_pods() {
     let mut cluster = Cluster::running(&json!({}));
     assert_eq!(cluster.ours.config_maps[0].name_any(), "corp-config");
-    cluster.annotations().clear();
     cluster.apply(&json!({})).unwrap();
     assert_eq!(cluster.new_pod(), cluster.ours.pods[0]);
 
-    cluster.annotations().clear();
     cluster.apply(&json!({"image": {"tag": "next"}})).unwrap();
     cluster.replace(1);
     cluster.apply(&json!({})).unwrap();
