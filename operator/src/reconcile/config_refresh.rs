@@ -24,7 +24,7 @@ pub async fn request(client: &Client, validated: &ValidatedBindProxy, ours: &Our
         // A pod that has rejected a typing error runs the wanted configuration as soon as that is undone. But it would not
         // survive a restart before it has the corrected file.
         let has_wanted_file =
-            validated.configuration.has_hash(&reported.config_hash) && reported.config_error.is_none();
+            validated.configuration.hash.as_str() == reported.config_hash && reported.config_error.is_none();
         if has_wanted_file || pod.terminating {
             continue;
         }

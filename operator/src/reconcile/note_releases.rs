@@ -1,7 +1,5 @@
 //! Notes on each ConfigMap which release its pods run, so that it gets no field that they do not know.
 
-use std::collections::BTreeSet;
-
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{Api, Patch, PatchParams};
 use kube::{Client, ResourceExt as _};
@@ -9,8 +7,7 @@ use serde_json::json;
 
 use super::observation::{Observation, PodAnswer};
 use super::pod_facts::mounted_config_map;
-use super::revisions::config_text;
-use super::revisions::releases::{RELEASE_ANNOTATION, Release, Reported};
+use super::revisions::releases::{RELEASE_ANNOTATION, Release};
 use super::validated::ValidatedBindProxy;
 use crate::identity::FIELD_MANAGER;
 use crate::owned::Ours;
@@ -22,18 +19,12 @@ pub async fn note_releases(client: &Client, validated: &ValidatedBindProxy, ours
         let name = config_map.name_any();
         let pods = ours.pods.iter().filter(|pod| pod.spec.as_ref().and_then(mounted_config_map) == Some(&name));
         let answers = pods.filter_map(|pod| observation.pods.iter().find(|seen| seen.name == pod.name_any()));
-        let reports: BTreeSet<Reported<'_>> = answers
-            .filter_map(|seen| match &seen.answer {
-                PodAnswer::Status(status) => {
-                    Some(Reported { config_schema: status.config_schema, hash: &status.config_hash })
-                }
-                PodAnswer::NotAsked | PodAnswer::NoAnswer(_) => None,
-            })
-            .collect();
-        let release_of = |reported| Release::reporting(reported, config_text(config_map)?);
-        // A tag can move, so pods with the same image may run different releases, and the oldest one counts. If the
-        // release of a pod cannot be told, it may be the oldest, so nothing is noted (`None` sorts first).
-        let Some(oldest) = reports.into_iter().map(release_of).min().flatten() else { continue };
+        let releases = answers.filter_map(|seen| match &seen.answer {
+            PodAnswer::Status(status) => Release::of_schema(status.config_schema),
+            PodAnswer::NotAsked | PodAnswer::NoAnswer(_) => None,
+        });
+        // A tag can move, so pods with the same image may run different releases, and the oldest one counts.
+        let Some(oldest) = releases.min() else { continue };
         if Release::noted_on(config_map) == Some(oldest) {
             continue;
         }

@@ -94,21 +94,12 @@ pub enum MountSource {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Configuration {
     pub text: String,
-    /// The hash of the file, as pods of this release report it.
+    /// The hash of the file, as pods report it.
     pub hash: ConfigHash,
-    /// The hashes that pods of earlier releases report for the same file.
-    pub earlier_hashes: Vec<ConfigHash>,
     /// The hash of the options that need a restart. When it changes, pods are replaced.
     pub restart_hash: String,
     /// What `bindproxy check` would warn of, for the condition `Accepted`.
     pub warnings: Vec<String>,
-}
-
-impl Configuration {
-    /// Returns true if a pod that reports `hash` runs this configuration, whatever its release.
-    pub fn has_hash(&self, hash: &str) -> bool {
-        std::iter::once(&self.hash).chain(&self.earlier_hashes).any(|known| known.as_str() == hash)
-    }
 }
 
 /// The request for a certificate from cert-manager.

@@ -245,18 +245,6 @@ fn the_search_cache_reaches_the_pods_field_by_field() {
 }
 
 #[test]
-fn a_change_that_an_earlier_release_rejects_has_no_hash_of_that_release() {
-    let configuration =
-        |bind_proxy: &BindProxy| judge(bind_proxy, &all_there(bind_proxy)).expect("usable").configuration;
-    let mut bind_proxy = stored(MINIMAL);
-    let before = configuration(&bind_proxy);
-    bind_proxy.spec.limits.message_timeout_seconds = 31;
-    let after = configuration(&bind_proxy);
-    assert!(!before.earlier_hashes.is_empty());
-    assert!(before.earlier_hashes.iter().all(|hash| !after.has_hash(hash.as_str())));
-}
-
-#[test]
 fn pods_that_still_have_the_stored_limits_do_not_count_as_updated() {
     let configuration =
         |bind_proxy: &BindProxy| judge(bind_proxy, &all_there(bind_proxy)).expect("usable").configuration;
@@ -265,7 +253,6 @@ fn pods_that_still_have_the_stored_limits_do_not_count_as_updated() {
     bind_proxy.spec.limits.max_message_bytes = Some(1 << 20);
     bind_proxy.spec.limits.idle_timeout_seconds = Some(900);
     let with = configuration(&bind_proxy);
-    assert!(!without.has_hash(with.hash.as_str()));
-    assert_eq!(with.earlier_hashes, without.earlier_hashes, "both files mean the same to an earlier release");
+    assert_ne!(without.hash, with.hash);
     assert_eq!(with.restart_hash, without.restart_hash);
 }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use bindproxy_operator::crd::{Mode, Sidecar};
 use bindproxy_operator::owned::Ours;
 use bindproxy_operator::reconcile::build::{build_for_sidecars, sidecar};
-use bindproxy_operator::reconcile::revisions::releases::{RELEASE_ANNOTATION, Release};
 use bindproxy_operator::reconcile::revisions::saved_patches::missing_config_maps;
 use bindproxy_operator::reconcile::revisions::sidecars::make_room;
 use bindproxy_operator::reconcile::validated::ValidatedBindProxy;
@@ -98,25 +97,12 @@ fn at_most_ten_are_restored_however_many_pods_ask() {
 }
 
 #[test]
-fn an_earlier_image_gets_only_the_fields_of_its_release() {
+fn an_image_of_the_first_release_gets_the_fields_that_it_knows() {
     let spec = "directory: {}, softLockout: {extraGuesses: 7}";
-    let proxy = wiki(spec).unwrap();
-    let patch_with = |tag: &str| with_patch_of(&wiki(&format!("{spec}, image: {{tag: {tag}}}")).unwrap());
-    for (tag, has_guess_limit, has_applications) in
-        [("0.2.0", false, false), ("v0.4.0", true, false), ("0.8.0", true, true), ("mirrored", true, true)]
-    {
-        let file = file(&missing(&proxy, &patch_with(tag))[0]);
-        let found = (file["softLockout"].get("extraGuesses").is_some(), file.get("applications").is_some());
-        assert_eq!((found, file["softLockout"].is_object()), ((has_guess_limit, has_applications), true), "{tag}");
+    for tag in ["0.9.0", "7139fc5", "mirrored"] {
+        let ours = with_patch_of(&wiki(&format!("{spec}, image: {{tag: '{tag}'}}")).unwrap());
+        assert_eq!(file(&missing(&wiki(spec).unwrap(), &ours)[0])["softLockout"]["extraGuesses"], 7, "{tag}");
     }
-    assert_eq!(Release::named("0.8.0"), Some(Release::FIRST_WITH_SIDECARS));
-
-    let mut ours = patch_with("mirrored");
-    let mut other = missing(&proxy, &ours).remove(0);
-    other.metadata.name = Some("wiki-sidecar-config-ffffffff".to_owned());
-    other.annotations_mut().insert(RELEASE_ANNOTATION.to_owned(), "0.4.0".to_owned());
-    ours.config_maps.push(Arc::new(other));
-    assert_eq!(file(&missing(&proxy, &ours)[0]).get("applications"), None, "other pods have reported the release");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Config, RelayTlsMode, Seconds, UpstreamTlsMode, brief};
+use super::{Config, RelayTlsMode, UpstreamTlsMode};
 
 /// A short hash over the effective configuration, in hexadecimal.
 ///
@@ -16,42 +16,19 @@ use super::{Config, RelayTlsMode, Seconds, UpstreamTlsMode, brief};
 #[serde(transparent)]
 pub struct ConfigHash(String);
 
-/// The number of releases before this one. It tells the operator which fields a pod knows.
+/// Grows by one with each release. It tells the operator which fields a pod knows.
 pub const CONFIG_SCHEMA: u32 = 12;
 
 /// 64 bits are enough to tell configurations apart. The hash does not protect against forgery.
 const SHOWN_BYTES: usize = 8;
 
-/// For each earlier release that hashes differently, the fields that it does not know, and that this release hashes
-/// even at their default. They are removed to compute the hash that a pod of that release reports.
-///
-/// A new field needs no entry if it has `skip_serializing_if` for its default.
-const LACKING_IN_RELEASES: [&[&str]; 2] = [
-    // e53b5ad
-    &["/limits/messageTimeoutSeconds"],
-    // a7f345f
-    &[],
-];
-
 impl ConfigHash {
     /// Hashes `config`, whose paths must still be as written in the file.
     pub fn of(config: &Config) -> Self {
-        Self::of_fields(&fields(with_current_defaults(config)))
-    }
-
-    /// Returns the other hashes that proxies of earlier releases report when they run the [`brief`] form of `config`.
-    pub fn in_earlier_releases(config: &Config) -> Vec<Self> {
-        let written = brief(config).unwrap_or_default();
-        // A release rejects a file with a field that it does not know, so it gets no hash here. Otherwise a pod that
-        // still runs the previous file, without that field, would seem to be up to date.
-        let accepting =
-            LACKING_IN_RELEASES.iter().filter(|lacking| lacking.iter().all(|field| written.pointer(field).is_none()));
-        accepting.map(|lacking| Self::of_fields(&without(fields(with_earlier_defaults(config)), lacking))).collect()
-    }
-
-    fn of_fields(fields: &Value) -> Self {
+        // Serialising plain data cannot fail. If it did, the hash would be that of an empty value.
+        let fields = serde_json::to_value(normalised(with_current_defaults(config))).unwrap_or_default();
         let mut text = String::new();
-        canonical(fields, &mut text);
+        canonical(&fields, &mut text);
         let hash = blake3::hash(text.as_bytes());
         Self(hash.as_bytes().iter().take(SHOWN_BYTES).map(|byte| format!("{byte:02x}")).collect())
     }
@@ -67,8 +44,7 @@ impl fmt::Display for ConfigHash {
     }
 }
 
-/// Because `sharing` is filled in, no hash of this release equals one of an earlier release. Otherwise a pod that still
-/// runs a file with the earlier defaults written out would seem to run the file without them.
+/// Without these, the hash of an unchanged file would differ from the one that pods of 0.9.0 report.
 fn with_current_defaults(config: &Config) -> Config {
     let mut config = config.clone();
     let policy = &mut config.upstream_policy;
@@ -76,28 +52,6 @@ fn with_current_defaults(config: &Config) -> Config {
     policy.sharing.above_connections = Some(policy.sharing_threshold());
     config.limits.max_message_bytes = Some(config.limits.message_bytes());
     config
-}
-
-/// Fills in what e53b5ad and a7f345f take for the limits that a file leaves out.
-fn with_earlier_defaults(config: &Config) -> Config {
-    let mut config = config.clone();
-    config.limits.max_message_bytes.get_or_insert(1 << 20);
-    config.limits.idle_timeout_seconds.get_or_insert(Seconds(900));
-    config
-}
-
-fn fields(config: Config) -> Value {
-    // Serialising plain data cannot fail. If it did, the hash would be that of an empty value.
-    serde_json::to_value(normalised(config)).unwrap_or_default()
-}
-
-fn without(mut fields: Value, pointers: &[&str]) -> Value {
-    for (section, name) in pointers.iter().filter_map(|pointer| pointer.rsplit_once('/')) {
-        if let Some(Value::Object(section)) = fields.pointer_mut(section) {
-            section.remove(name);
-        }
-    }
-    fields
 }
 
 /// Fills in the defaults that depend on other fields and are therefore absent in the type.

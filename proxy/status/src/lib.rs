@@ -26,7 +26,7 @@ pub const HOW_TO_INSIST: &str = "to apply it anyway, run `bindproxy reload --for
 #[serde(rename_all = "camelCase")]
 pub struct PodStatus {
     pub version: String,
-    /// See `bindproxy_config::CONFIG_SCHEMA`. Absent up to the release d4ffb41.
+    /// See `bindproxy_config::CONFIG_SCHEMA`. Absent in builds that are too old to be supported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config_schema: Option<u32>,
     /// The hash of the active configuration, as in `/configz`.

@@ -233,8 +233,6 @@ fn the_hash_sees_every_change_but_not_the_folder() {
 #[test]
 fn the_hash_of_a_known_configuration_is_pinned() {
     assert_eq!(hash(SMALL).as_str(), "e934b22759ef1688");
-    let earlier = ConfigHash::in_earlier_releases(&serde_saphyr::from_str(SMALL).unwrap());
-    assert_eq!(earlier[1].as_str(), "f38a67ce13a5af56");
 }
 
 /// Each case loads a full configuration with all its certificates.

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use bindproxy::config::{self, ConfigHash};
+use bindproxy::config;
 use bindproxy_status::PodStatus;
 use bindproxy_tests::process::Process;
 use bindproxy_tests::proxy::Proxy;
@@ -17,10 +17,9 @@ use crate::files::{check, furnish};
 use crate::pinned::expressible;
 use crate::routes::two_members;
 
-/// Returns the hashes by which the operator recognises a pod that runs this configuration.
-fn expected_hashes(text: &str) -> Vec<String> {
-    let reviewed = config::review(text).unwrap();
-    ConfigHash::in_earlier_releases(&reviewed.config).iter().chain([&reviewed.hash]).map(ToString::to_string).collect()
+/// Returns the hash by which the operator recognises a pod that runs this configuration.
+fn expected_hash(text: &str) -> String {
+    config::review(text).unwrap().hash.to_string()
 }
 
 /// The hash covers the release's own defaults, so it also shows that the file means the same there.
@@ -36,11 +35,8 @@ fn a_release_accepts_the_operators_configuration_with_the_expected_hash() {
             furnish(&files, &proxy.identity.cluster_name());
             let output =
                 check(&program, &files).unwrap_or_else(|why| panic!("{release} rejects {name}:\n{why}\n{text}"));
-            let hashes = expected_hashes(&text);
-            assert!(
-                hashes.iter().any(|hash| output.contains(hash)),
-                "{release}, {name}: none of {hashes:?} in {output}"
-            );
+            let hash = expected_hash(&text);
+            assert!(output.contains(&hash), "{release}, {name}: no {hash} in {output}");
         }
     }
 }
@@ -72,7 +68,7 @@ cluster: {{name: mail/corp, address: '{peers}', nodeName: corp-0, discovery: {{s
             let status: PodStatus = serde_json::from_str(&body).unwrap_or_else(|error| panic!("{error} in {body}"));
             (!status.config_hash.is_empty() && status.cluster.is_some()).then_some(status)
         });
-        assert!(expected_hashes(&text).contains(&status.config_hash), "{release}: {status:?}");
+        assert_eq!(status.config_hash, expected_hash(&text), "{release}: {status:?}");
         assert_eq!(status.upstreams[0].name, "dc1");
         assert!(!status.certificates.is_empty(), "{release}: {status:?}");
     }

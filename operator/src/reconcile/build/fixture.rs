@@ -151,7 +151,6 @@ pub(super) fn from_yaml(spec: &str) -> ValidatedBindProxy {
         configuration: Configuration {
             text: CONFIGURATION.to_owned(),
             hash: bindproxy_config::review(CONFIGURATION).unwrap().hash,
-            earlier_hashes: Vec::new(),
             restart_hash: "0123456789abcdef".to_owned(),
             warnings: Vec::new(),
         },

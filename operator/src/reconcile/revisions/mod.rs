@@ -118,7 +118,7 @@ pub fn keep_servers_reachable(
     ours: &Ours,
     status: &BindProxyStatus,
 ) {
-    let is_about_wanted = status.config_hash.as_deref().is_some_and(|hash| proxy.configuration.has_hash(hash));
+    let is_about_wanted = status.config_hash.as_deref() == Some(proxy.configuration.hash.as_str());
     let is_applied =
         status.conditions.iter().any(|it| it.type_ == ConditionType::ConfigApplied.as_str() && it.status == "True");
     if let Some(policy) = &mut objects.network_policy

@@ -85,6 +85,6 @@ fn release_of(image: &str, proxy: &ValidatedBindProxy, ours: &Ours) -> Release {
     let reported = of_image.filter_map(|it| Release::noted_on(it)).min();
     let without_digest = image.split_once('@').map_or(image, |(rest, _)| rest);
     let tagged = without_digest.rsplit_once(':').and_then(|(_, tag)| Release::named(tag.trim_start_matches('v')));
-    let assumed = if image == proxy.image.reference { Release::Own } else { Release::FIRST_WITH_SIDECARS };
+    let assumed = if image == proxy.image.reference { Release::Own } else { Release::FIRST };
     reported.or(tagged).unwrap_or(assumed)
 }

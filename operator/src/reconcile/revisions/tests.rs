@@ -170,10 +170,10 @@ fn a_config_map_is_deleted_when_no_pod_can_need_it() {
 fn a_field_is_refused_if_the_release_of_the_pods_lacks_it() {
     let later = json!({"upstreamPolicy": {"reuseConnections": false}});
     let mut cluster = Cluster::running(&json!({}));
-    cluster.annotations().insert(RELEASE_ANNOTATION.to_owned(), "a7f345f".to_owned());
+    cluster.annotations().insert(RELEASE_ANNOTATION.to_owned(), "7139fc5".to_owned());
     let message = cluster.apply(&later).unwrap_err().message;
     assert!(
-        message.starts_with("spec.upstreamPolicy.reuseConnections is not known to the release a7f345f"),
+        message.starts_with("spec.upstreamPolicy.reuseConnections is not known to the release 7139fc5"),
         "{message}"
     );
 
@@ -191,36 +191,20 @@ fn naming_an_application_replaces_no_pod_and_needs_a_release_that_knows_it() {
     assert_eq!(cluster.new_pod(), cluster.ours.pods[0]);
 
     let mut pinned = Cluster::running(&json!({}));
-    pinned.annotations().insert(RELEASE_ANNOTATION.to_owned(), "0.4.0".to_owned());
+    pinned.annotations().insert(RELEASE_ANNOTATION.to_owned(), "7139fc5".to_owned());
     let message = pinned.apply(&named).unwrap_err().message;
-    assert!(message.starts_with("spec.applications is not known to the release 8871b47"), "{message}");
+    assert!(message.starts_with("spec.applications is not known to the release 7139fc5"), "{message}");
 }
 
 #[test]
-fn a_release_that_an_earlier_operator_has_noted_as_its_own_is_not_taken_for_this_one() {
-    assert_eq!(Release::named("0.1.0"), Some(Release::Earlier(3)));
-    assert_eq!(Release::named("0.2.0"), Some(Release::Earlier(4)));
-    assert_eq!(Release::named("0.3.0"), Some(Release::Earlier(5)));
-    assert_eq!(Release::named("0.4.0"), Some(Release::Earlier(6)));
-    assert_eq!(Release::named("0.5.0"), Some(Release::Earlier(7)));
-    assert_eq!(Release::named("0.6.0"), Some(Release::Earlier(8)));
-    assert_eq!(Release::named("0.7.0"), Some(Release::Earlier(9)));
-    assert_eq!(Release::named("0.8.0"), Some(Release::Earlier(10)));
-    assert_eq!(Release::named(&Release::Own.to_string()), Some(Release::Own));
-}
-
-#[test]
-fn the_schema_or_else_the_hash_of_a_pod_tells_its_release() {
-    let configuration = proxy(&json!({})).configuration;
-    let release =
-        |config_schema, hash| Release::reporting(releases::Reported { config_schema, hash }, &configuration.text);
-    let hashes = configuration.earlier_hashes.iter().chain([&configuration.hash]).map(config::ConfigHash::as_str);
-    let releases: Vec<_> = hashes.chain(["other"]).map(|hash| release(None, hash)).collect();
-    assert_eq!(releases, ["e53b5ad", "a7f345f", "d4ffb41", "none"].map(Release::named));
-    assert_eq!(release(Some(3), configuration.hash.as_str()), Release::named("d04a818"));
-    assert_eq!(release(Some(11), configuration.hash.as_str()), Release::named("7139fc5"));
-    for schema in [config::CONFIG_SCHEMA, config::CONFIG_SCHEMA + 1] {
-        assert_eq!(release(Some(schema), configuration.hash.as_str()), Some(Release::Own));
+fn the_schema_of_a_pod_tells_its_release_and_so_does_the_annotation() {
+    let own = config::CONFIG_SCHEMA;
+    assert_eq!(
+        [None, Some(10), Some(11), Some(own), Some(own + 1)].map(Release::of_schema),
+        [None, None, Some(Release::FIRST), Some(Release::Own), Some(Release::Own)]
+    );
+    for release in [Release::FIRST, Release::Own] {
+        assert_eq!(Release::named(&release.to_string()), Some(release));
     }
 }
 

@@ -15,6 +15,7 @@ use crate::names::named;
 use crate::reconcile::build::sidecar;
 use crate::reconcile::observation::{PodAnswer, PodObservation, PodTrouble, Sidecars, Workload};
 use crate::reconcile::outcome::ConditionType;
+use crate::reconcile::revisions::releases::Release;
 use crate::sidecar_pod::files::Files;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,6 +99,9 @@ fn for_bind_proxy(refusal: &str) -> String {
 fn refusal(pod: &PodObservation) -> Option<&str> {
     const BAD_CONFIGURATION: i32 = 2;
     match (&pod.answer, &pod.trouble) {
+        (PodAnswer::Status(status), _) if Release::of_schema(status.config_schema).is_none() => {
+            Some("releases before 0.9.0 are not supported; choose a later spec.image")
+        }
         (PodAnswer::Status(status), _) => status.config_error.as_deref(),
         (_, Some(PodTrouble::Exited { status: BAD_CONFIGURATION, message })) => Some(message),
         (PodAnswer::NotAsked | PodAnswer::NoAnswer(_), _) => None,

@@ -50,22 +50,16 @@ impl<'a> Situation<'a> {
     }
 
     /// The hash that pods should report: that of the spec or, if it is refused, the last applied one.
-    ///
-    /// Releases can hash the same file differently. If the pods are pinned to an earlier one, their hash is preferred,
-    /// so that `status.configHash` is the hash that they report.
     pub(super) fn desired_hash(&self) -> Option<&'a str> {
-        let previous = self.previous.config_hash.as_deref();
-        let Ok(validated) = self.validation else { return previous };
-        let mut in_use = self.answers().map(|(_, status)| status.config_hash.as_str()).chain(previous);
-        in_use.find(|hash| self.is_desired(hash)).or(Some(validated.configuration.hash.as_str()))
+        match self.validation {
+            Ok(validated) => Some(validated.configuration.hash.as_str()),
+            Err(_) => self.previous.config_hash.as_deref(),
+        }
     }
 
     /// Returns true if a pod that reports `hash` runs the desired configuration.
     pub(super) fn is_desired(&self, hash: &str) -> bool {
-        match self.validation {
-            Ok(validated) => validated.configuration.has_hash(hash),
-            Err(_) => self.previous.config_hash.as_deref() == Some(hash),
-        }
+        self.desired_hash() == Some(hash)
     }
 
     pub(super) fn set_status(&self) -> Option<&'a StatefulSetStatus> {

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::num::TryFromIntError;
 
 use bindproxy_config as config;
-use bindproxy_config::{Config, ConfigHash, RestartOnly, Seconds};
+use bindproxy_config::{Config, RestartOnly, Seconds};
 
 use super::mounts::{Files, ServerMounts, directory_credentials};
 use crate::crd::{self, BindProxySpec, Listener, Mode, ProxyProtocolMode};
@@ -35,9 +35,8 @@ pub(super) fn render(
     let restart = serde_json::to_vec(&RestartOnly::of(&reviewed.config))
         .map_err(|error| invalid(format!("cannot hash the configuration: {error}")))?;
     let restart_hash = blake3::hash(&restart).to_hex().chars().take(RESTART_HASH_DIGITS).collect();
-    let earlier_hashes = ConfigHash::in_earlier_releases(&reviewed.config);
     let warnings = in_terms_of_spec(&reviewed.warnings);
-    Ok(Configuration { text, hash: reviewed.hash, earlier_hashes, restart_hash, warnings })
+    Ok(Configuration { text, hash: reviewed.hash, restart_hash, warnings })
 }
 
 fn invalid(message: String) -> Refusal {

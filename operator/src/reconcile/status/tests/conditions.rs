@@ -170,24 +170,13 @@ fn a_changed_configuration_is_pending_until_every_pod_reports_it() {
 }
 
 #[test]
-fn pods_of_an_earlier_release_are_held_to_their_own_hash() {
-    let load = |case: Case, pod| {
-        let hash = super::earlier_hash(&case.spec).to_string();
-        case.with_pod(pod, |pod| edit_answer(pod, |answer| answer.config_hash = hash))
-    };
-    check("one is of an earlier release", &load(Case::healthy(), 1), GOOD);
-    let pinned = (0..3).fold(Case::healthy(), load).reconciled();
-    check("all are", &pinned, GOOD);
-    assert_eq!(pinned.status().config_hash, Some(super::earlier_hash(&pinned.spec).to_string()));
-    let unanswered = (0..3).fold(pinned.clone(), |case, pod| case.with_pod(pod, silent));
-    assert_eq!(unanswered.status().config_hash, pinned.previous.config_hash);
-    check("a refused spec", &pinned.clone().refused(RefusalReason::InvalidSpec), "ConfigApplied=True/Applied");
-
-    let two = (0..2).fold(pinned.with(|case| case.spec.cache.ttl_seconds = 1000), load).reconciled();
-    check("one has not loaded a change", &two, "Ready=False/ConfigPending ConfigApplied=False/Pending");
-    let message = message(&two, ConditionType::ConfigApplied);
-    assert!(message.contains("corp-2 runs configuration") && !message.contains("corp-1"), "{message}");
-    check("all have loaded it", &load(two, 2), GOOD);
+fn a_pod_from_before_the_first_release_is_reported_as_unsupported() {
+    let with = |schema| Case::healthy().with_pod(1, |pod| edit_answer(pod, |answer| answer.config_schema = schema));
+    check("0.9.0", &with(Some(11)), GOOD);
+    for schema in [None, Some(10)] {
+        check("an earlier build", &with(schema), "ConfigApplied=False/Rejected");
+        assert!(message(&with(schema), ConditionType::ConfigApplied).starts_with("corp-1: releases before 0.9.0"));
+    }
 }
 
 #[test]

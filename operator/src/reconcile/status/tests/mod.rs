@@ -177,7 +177,6 @@ fn validated(spec: &BindProxySpec) -> ValidatedBindProxy {
         configuration: Configuration {
             text: String::new(),
             hash: hash(spec),
-            earlier_hashes: vec![earlier_hash(spec)],
             restart_hash: String::new(),
             warnings: Vec::new(),
         },
@@ -195,27 +194,17 @@ fn validated(spec: &BindProxySpec) -> ValidatedBindProxy {
 }
 
 fn hash(spec: &BindProxySpec) -> ConfigHash {
-    hashes(spec)[0].clone()
+    static HASHES: LazyLock<[(i32, ConfigHash); 2]> = LazyLock::new(|| [900, 1000].map(|ttl| (ttl, hash_with(ttl))));
+    let (_, hash) = HASHES.iter().find(|(ttl, _)| *ttl == spec.cache.ttl_seconds).unwrap();
+    hash.clone()
 }
 
-fn earlier_hash(spec: &BindProxySpec) -> ConfigHash {
-    hashes(spec)[1].clone()
-}
-
-fn hashes(spec: &BindProxySpec) -> &'static [ConfigHash; 2] {
-    static HASHES: LazyLock<[(i32, [ConfigHash; 2]); 2]> =
-        LazyLock::new(|| [900, 1000].map(|ttl| (ttl, hashes_with(ttl))));
-    let (_, hashes) = HASHES.iter().find(|(ttl, _)| *ttl == spec.cache.ttl_seconds).unwrap();
-    hashes
-}
-
-fn hashes_with(ttl: i32) -> [ConfigHash; 2] {
+fn hash_with(ttl: i32) -> ConfigHash {
     let text = format!(
         "{{listeners: [{{name: ldap, address: '127.0.0.1:3389'}}], \
          upstreams: [{{name: dc1, host: 127.0.0.1, tls: {{mode: Disabled}}}}], cache: {{ttlSeconds: {ttl}}}}}"
     );
-    let reviewed = bindproxy_config::review(&text).unwrap();
-    [reviewed.hash, ConfigHash::in_earlier_releases(&reviewed.config).remove(0)]
+    bindproxy_config::review(&text).unwrap().hash
 }
 
 /// A StatefulSet with `wanted` replicas and `existing` updated, ready pods.
@@ -251,7 +240,7 @@ fn statusz(ordinal: usize, number: usize) -> PodStatus {
     let others = (0..number).filter(|other| *other != ordinal);
     PodStatus {
         version: "0.1.0".into(),
-        config_schema: None,
+        config_schema: Some(bindproxy_config::CONFIG_SCHEMA),
         config_hash: hash(&spec(3)).to_string(),
         config_error: None,
         config_error_since: None,
