@@ -55,6 +55,12 @@ fn an_answer_that_comes_after_a_change_of_the_key_counts_under_the_new_one() {
 }
 
 #[test]
+fn a_failure_that_was_copied_to_the_new_key_counts_once_toward_a_possible_lockout() {
+    run(20_270_105_005_432, None).unwrap();
+    run(20_270_105_010_743, None).unwrap();
+}
+
+#[test]
 fn a_bind_that_comes_just_before_a_password_change_may_share_an_answer_from_before_it() {
     run(2_783, None).unwrap();
 }

@@ -251,9 +251,9 @@ impl Entries {
         self.find(name, digest).and_then(|slot| self.slab.get(slot)).map_or(0, |entry| entry.hits)
     }
 
-    pub(super) fn count_since(&self, name: &NameKey, since: Option<Tick>) -> usize {
+    pub(super) fn stamps_since(&self, name: &NameKey, since: Option<Tick>) -> Vec<Stamp> {
         let entries = self.chain(name).filter_map(|slot| self.slab.get(slot));
-        entries.filter(|entry| Some(entry.stamp.at()) >= since).count()
+        entries.map(|entry| entry.stamp).filter(|stamp| Some(stamp.at()) >= since).collect()
     }
 
     pub(super) fn is_repeated(&self, name: &NameKey, digest: &Digest) -> bool {

@@ -153,11 +153,18 @@ impl<W> Shards<W> {
 
     /// Returns how many passwords have failed for the name since its last login, including those whose TTL is over.
     pub(crate) fn failure_count(&self, credential: &Credential) -> usize {
-        let count = |(name, _)| {
-            let shard = self.lock(&name);
-            shard.entries.count_since(&name, shard.names.last_login(&name))
-        };
-        credential.hashes().map(count).sum()
+        let since = credential.hashes().filter_map(|(name, _)| self.lock(&name).names.last_login(&name)).max();
+        let stamps = |name| self.lock(&name).entries.stamps_since(&name, since);
+        let current = stamps(credential.name);
+        let mut previous = credential.previous.map(|(name, _)| stamps(name)).unwrap_or_default();
+        // A failure that was copied to the new hashing key is there twice, with the same stamp. Guesses that were sent
+        // together have the same stamp too, so each copy cancels only one original.
+        for stamp in &current {
+            if let Some(original) = previous.iter().position(|it| it == stamp) {
+                previous.swap_remove(original);
+            }
+        }
+        current.len() + previous.len()
     }
 
     /// Returns all facts about a name except its failures, for peers.
