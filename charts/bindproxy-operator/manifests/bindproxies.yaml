@@ -1760,8 +1760,7 @@ spec:
                       entire default. Default: requests of 50m CPU and 64Mi memory, no CPU limit, and a memory limit that a healthy
                       pod does not reach, which is 2Gi with the default settings. The memory limit is the sum of 128 MiB, 96 KiB per
                       connection in `limits.maxConnectionsPerPod`, 256 bytes per entry in `cache.maxEntries`, twice
-                      `searchCache.maxBytes`, and 3 times `limits.maxMessageBytes` (at least 96 MiB). If `image.tag` or `image.digest`
-                      is set, the last term is 64 times `limits.maxMessageBytes`, or 64 MiB if that option is not set. The sum is
+                      `searchCache.maxBytes`, and 3 times `limits.maxMessageBytes` (at least 96 MiB). The sum is
                       rounded up to 1Gi, 2Gi, 4Gi, 8Gi, and so on. A sidecar requests 10m CPU and 32Mi memory, and its limit counts at most
                       1000 connections, which gives 512Mi with the default settings.
                     properties:

@@ -31,7 +31,7 @@ spec:
     host: dc1.corp.example
 ```
 
-> **Warning:** With these defaults, clients send their passwords to the proxy in cleartext. Before you use it in production, add a listener with TLS and configure `serverTLS`.
+It serves LDAPS on port 636, with [a certificate from the operator](operations-kubernetes.md#trusting-the-operators-certificate).
 
 Any Secrets, ConfigMaps, and Issuers that a BindProxy refers to must be in the same namespace as the BindProxy. Running pods apply changes without restarting, including changes to the contents of Secrets and ConfigMaps. The exceptions are the fields marked *Replaces the pods*.
 ";

@@ -11,7 +11,6 @@ use bindproxy_operator::reconcile::revisions::sidecars::make_room;
 use bindproxy_operator::reconcile::validated::ValidatedBindProxy;
 use bindproxy_operator::sidecar_pod::reduce;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
-use kube::ResourceExt as _;
 use serde_json::{Value, json};
 
 use crate::rendering::{all_there, folder, judge, stored};
