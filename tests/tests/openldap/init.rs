@@ -203,7 +203,8 @@ fn a_certificate_without_a_usable_name_gets_advice_that_works() {
         assert!(!error.contains("--ca-file") && !error.contains("and not"), "{error}");
 
         let (_, pin) = error.split_once("  --pin-sha256 ").expect(&error);
-        Init::default().succeed(&[arguments.clone(), vec![format!("--pin-sha256={}", pin.trim())]].concat());
+        Init::default()
+            .succeed(&[arguments.clone(), vec![format!("--pin-sha256={}", pin.lines().next().unwrap())]].concat());
         with_certificate(&mut slapd, &issue(&needed));
         Init::default().succeed(&arguments);
     }
