@@ -15,7 +15,7 @@ pub struct HashKey(Zeroizing<[u8; 32]>);
 /// Why a file contains no hashing key. The message reveals only the length of the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HashKeyError {
-    #[error("it contains {0} bytes, which is neither 32 raw bytes nor the base64 of 32")]
+    #[error("it contains {0} bytes, which is neither 32 raw bytes nor the base64 of 32, saved as UTF-8")]
     WrongLength(usize),
     /// Such a file was allocated and never filled.
     #[error("all 32 bytes are equal")]
@@ -278,7 +278,7 @@ mod tests {
         ] {
             assert_eq!(account_name(contents.as_bytes()), name.map(str::to_owned), "{contents:?}");
         }
-        assert_eq!(account_name(b"cn=\xFF"), Err(NotText::NotUtf8 { byte: 3, line: 1 }.into()));
+        assert_eq!(account_name(b"cn=\xFF"), Err(NotText { line: 1 }.into()));
     }
 
     #[test]

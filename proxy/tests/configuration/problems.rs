@@ -769,8 +769,8 @@ admin: {tokenFile: empty}
             "upstreams[3].tls.keyFile: DIR/locked.key: its private key is encrypted with a passphrase; decrypt it \
              with `openssl pkey -in KEY -out PLAIN` and protect the file instead",
             "upstreams[4].tls.certificateFile: certificate 1 in it cannot be read: it is not an X.509 certificate; replace it; check it with `openssl x509 -in FILE -noout -text`",
-            "cache.keyFile: DIR/short.key: it contains 9 bytes, which is neither 32 raw bytes nor the base64 of 32; \
-             create one with `head -c 32 /dev/urandom | base64`, or save your key as UTF-8",
+            "cache.keyFile: DIR/short.key: it contains 9 bytes, which is neither 32 raw bytes nor the base64 of 32, saved as UTF-8; \
+             create one with `head -c 32 /dev/urandom | base64`",
             "cache.previousKeyFile: DIR/zero.key: all 32 bytes are equal; create one with `head -c 32 /dev/urandom | \
              base64`",
             "admin.tokenFile: DIR/empty: it is empty; use one random word, such as the output of `openssl rand -hex \
@@ -1038,8 +1038,8 @@ gossip: {}
             "upstreams[1].name: the name dc1 is taken by an earlier one; choose another name",
             "upstreams[1].tls.caFile: there is no file DIR/nope.crt; MISSING",
             "cache.maxTTLSeconds: 30 is below ttlSeconds, which is 60; use at least 60, or lower ttlSeconds",
-            "cache.keyFile: DIR/short.key: it contains 9 bytes, which is neither 32 raw bytes nor the base64 of 32; \
-             create one with `head -c 32 /dev/urandom | base64`, or save your key as UTF-8",
+            "cache.keyFile: DIR/short.key: it contains 9 bytes, which is neither 32 raw bytes nor the base64 of 32, saved as UTF-8; \
+             create one with `head -c 32 /dev/urandom | base64`",
             "limits.maxConnections: 0 is too small; use at least 1",
             r#"limits.idleTimeoutSeconds: expected a whole number, found the text "soon"; use a whole number from 0 to 31622400, in seconds"#,
             r#"logging.level: "loud" is not a valid value; use one of `error`, `warn`, `info`, `debug`, `trace`"#,

@@ -17,7 +17,7 @@ pub(super) struct Secrets<'a> {
 impl Secrets<'_> {
     pub(super) fn hash_key(&mut self, path: &str, file: Option<&Path>) -> Option<HashKey> {
         let file = file?;
-        let remedy = "create one with `head -c 32 /dev/urandom | base64`, or save your key as UTF-8";
+        let remedy = "create one with `head -c 32 /dev/urandom | base64`";
         if ends_with_a_key(file) && !file.exists() {
             // The value is not repeated, because it is the secret.
             self.report.problem(
