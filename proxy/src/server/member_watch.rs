@@ -95,7 +95,8 @@ impl MemberWatch {
 
     /// A write that fails is repeated silently. The status already reports the state file, which is in the same folder.
     fn write(&self, path: Option<PathBuf>, value: &impl Serialize) {
-        let (Some(path), Ok(contents)) = (path, serde_json::to_vec_pretty(value)) else { return };
+        let Some(path) = path else { return };
+        let Ok(contents) = serde_json::to_vec_pretty(value) else { return };
         let mut written = self.written.lock();
         if written.get(&path) != Some(&contents)
             && files::replace::<io::Error>(&path, |mut file| file.write_all(&contents)).is_ok()
