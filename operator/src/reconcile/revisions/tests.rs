@@ -177,8 +177,9 @@ fn a_field_is_refused_if_the_release_of_the_pods_lacks_it() {
         "{message}"
     );
 
-    cluster.apply(&json!({"image": {"tag": "next"}, "upstreamPolicy": {"strategy": "Affinity"}})).unwrap();
-    assert_eq!(cluster.file_of(0)["upstreamPolicy"]["strategy"], "Affinity");
+    let before = cluster.file_of(0);
+    cluster.apply(&json!({"image": {"tag": "next"}, "upstreamPolicy": later["upstreamPolicy"]})).unwrap();
+    assert_eq!(cluster.file_of(0), before);
 }
 
 #[test]
