@@ -1,5 +1,6 @@
 //! Whether an old password on a device can lock its owner's account.
 
+use std::cmp::Reverse;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -69,9 +70,24 @@ impl Safety {
         }
     }
 
-    /// Returns the worst of several: a known risk, then whatever is not safe.
+    /// Returns a key that is greater for a worse verdict. The fewer old passwords an account tolerates, the worse.
+    pub fn severity(self) -> (u8, Reverse<u32>) {
+        match self {
+            Self::NoLockout => (0, Reverse(0)),
+            Self::Safe { failures: _, max_failures: _, old_passwords } => (1, Reverse(old_passwords)),
+            Self::NotAsked | Self::Pending => (2, Reverse(0)),
+            Self::PolicyUnreadable | Self::Down | Self::Unprotected { gap: UnprotectedReason::OtherDomains } => {
+                (3, Reverse(0))
+            }
+            Self::Unprotected { .. } => (4, Reverse(0)),
+            Self::ThresholdTooLow { .. } => (5, Reverse(0)),
+            Self::Shadow | Self::Bypass => (6, Reverse(0)),
+        }
+    }
+
+    /// Returns the first of the worst.
     pub fn worst(all: impl Iterator<Item = Self>) -> Option<Self> {
-        all.min_by_key(|safety| (!safety.is_at_risk(), safety.is_safe()))
+        all.min_by_key(|safety| Reverse(safety.severity()))
     }
 
     /// Returns the text for `check --connect`, which prints the remedy for a gap itself.
@@ -153,6 +169,21 @@ impl fmt::Display for Safety {
                 "the lockout policy is not known; set lockoutPolicy, or configure directory so that bindproxy can \
                  read the policy",
             ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_worst_verdict_does_not_depend_on_the_order_of_the_servers() {
+        let safe = |old_passwords| Safety::Safe { failures: 1, max_failures: old_passwords + 1, old_passwords };
+        let hidden = Safety::Unprotected { gap: UnprotectedReason::HiddenCounter };
+        for pair in [Safety::NoLockout, safe(9), safe(2), Safety::Pending, Safety::Down, hidden].windows(2) {
+            assert_eq!(Safety::worst(pair.iter().copied()), Some(pair[1]));
+            assert_eq!(Safety::worst(pair.iter().rev().copied()), Some(pair[1]));
         }
     }
 }

@@ -3,8 +3,6 @@
 //! The pods calculate it from the lockout policy of each directory server. The worst result counts. The
 //! operator adds what a pod cannot see: pods that do not share their cache, and sidecars whose cache does not last.
 
-use std::cmp::Reverse;
-
 use bindproxy_client::in_terms_of_spec;
 use bindproxy_status::{PodStatus, Safety, UnprotectedReason, UpstreamHealth};
 
@@ -89,7 +87,7 @@ fn of_pods(situation: &Situation<'_>, peers: peers_connected::Reason) -> Judgeme
     if let Some(unknown) = situation.unknown_without_answers(Reason::NoPods, Reason::NotAnswered) {
         return unknown;
     }
-    let Some((place, safety)) = worst(situation, reported, severity) else {
+    let Some((place, safety)) = worst(situation, reported, Safety::severity) else {
         return Judgement::unknown(Reason::NotAsked, "no pod reports a lockout policy");
     };
     if let Safety::Safe { failures, max_failures, old_passwords: _ } = safety
@@ -149,20 +147,5 @@ fn reported(upstream: &UpstreamHealth) -> Option<Safety> {
             Some(Safety::Pending)
         }
         safety => Some(safety),
-    }
-}
-
-/// The fewer old passwords a person may have, the worse.
-fn severity(safety: Safety) -> (u8, Reverse<u32>) {
-    match safety {
-        Safety::NoLockout => (0, Reverse(0)),
-        Safety::Safe { failures: _, max_failures: _, old_passwords } => (1, Reverse(old_passwords)),
-        Safety::NotAsked | Safety::Pending => (2, Reverse(0)),
-        Safety::PolicyUnreadable | Safety::Down | Safety::Unprotected { gap: UnprotectedReason::OtherDomains } => {
-            (3, Reverse(0))
-        }
-        Safety::Unprotected { .. } => (4, Reverse(0)),
-        Safety::ThresholdTooLow { .. } => (5, Reverse(0)),
-        Safety::Shadow | Safety::Bypass => (6, Reverse(0)),
     }
 }
