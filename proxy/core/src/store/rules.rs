@@ -98,6 +98,10 @@ const TABLE: &[(AnswerPattern, Vendors, VerdictClass)] = &[
     (AnswerPattern::AdData(b"775"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account locked
     (AnswerPattern::AdData(b"52f"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account restriction
     (AnswerPattern::AdData(b"569"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // logon type not granted
+    (AnswerPattern::AdData(b"568"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // too many security IDs
+    (AnswerPattern::AdData(b"70f"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account of a trust
+    (AnswerPattern::AdData(b"710"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account of a computer
+    (AnswerPattern::AdData(b"711"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account of a controller
     (AnswerPattern::AdData(b"51f"),   Vendors::All,             VerdictClass::NotAboutPassword),   // no logon servers
     (AnswerPattern::AdData(b"54f"),   Vendors::All,             VerdictClass::NotAboutPassword),   // internal error
     (AnswerPattern::Empty,            Vendors::Others,          VerdictClass::WrongPassword),
@@ -327,11 +331,10 @@ mod tests {
     #[test]
     fn a_restricted_account_gets_a_known_answer_that_says_nothing_about_its_password() {
         for preset in [VerdictPreset::Auto, VerdictPreset::ActiveDirectory] {
-            assert_eq!(["52f", "569", "568"].map(|data| rules(preset).has_rule_for(&ad(data))), [true, true, false]);
-            assert_eq!(
-                ["52f", "569"].map(|data| rules(preset).classify(&ad(data))),
-                [VerdictClass::NotAboutPassword; 2]
-            );
+            for data in ["52f", "568", "569", "70f", "710", "711"] {
+                assert_eq!(rules(preset).known_class(&ad(data)), Some(VerdictClass::NotAboutPassword), "{data}");
+            }
+            assert!(!rules(preset).has_rule_for(&ad("fff")));
         }
     }
 

@@ -47,8 +47,11 @@ fn a_restricted_account_is_no_reason_for_a_warning_but_an_unknown_code_is() {
         site.domain.windows().restricted.remove(&dn);
         assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
     }
+    for data in ["568", "710"] {
+        refuse(data);
+    }
     assert!(!json(&proxy, "/api/v1/status").to_string().contains(WARNING) && !proxy.log().contains(WARNING));
-    refuse("568");
+    refuse("fff");
     assert!(json(&proxy, "/api/v1/status").to_string().contains(WARNING));
     wait_for_log(&proxy, WARNING);
 }
