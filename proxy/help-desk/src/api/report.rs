@@ -65,6 +65,9 @@ pub struct ShadowReport {
     pub avoidable: u64,
     /// Right passwords that would have been refused. Must be 0 before you switch to `Enforce`.
     pub right_passwords: u64,
+    /// True if `softLockout` is configured. Shadow mode does not simulate it, so `Enforce` may reject more.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub excludes_soft_lockout: bool,
     /// Missing if the state of accounts or the directory's lockout policy cannot be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lockouts: Option<ShadowLockouts>,

@@ -45,7 +45,7 @@ pub fn report(report: &Report) -> String {
 }
 
 fn shadow_summary(shadow: &ShadowReport) -> String {
-    let ShadowReport { listeners, since: _, failed, avoidable, right_passwords, lockouts } = shadow;
+    let ShadowReport { listeners, since: _, failed, avoidable, right_passwords, excludes_soft_lockout, lockouts } = shadow;
     let listeners: Vec<_> = listeners.iter().map(|name| safe(name)).collect();
     let mut text = format!("listener {}\n", listeners.join(", "));
     let [failed, avoidable, right] = [failed, avoidable, right_passwords].map(|count| number(*count));
@@ -62,7 +62,8 @@ fn shadow_summary(shadow: &ShadowReport) -> String {
             writeln!(text, "  {preventable} of {total} lockouts would not have happened{rest}")
         }
     };
-    let _ = writeln!(text, "  {right} correct passwords would have been rejected");
+    let scope = if *excludes_soft_lockout { "; this figure excludes soft lockout, which can reject more" } else { "" };
+    let _ = writeln!(text, "  {right} correct passwords would have been rejected{scope}");
     text
 }
 
@@ -189,6 +190,7 @@ mod tests {
             failed: 13_021,
             avoidable: 12_480,
             right_passwords: 0,
+            excludes_soft_lockout: false,
             lockouts,
         };
         let text = report(&Report { shadow: Some(shadow.clone()), ..sample_report() });

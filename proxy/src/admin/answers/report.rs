@@ -76,6 +76,7 @@ impl Api {
             failed: sums.total.in_shadow,
             avoidable: sums.total.avoidable,
             right_passwords: sums.count(Event::RightPassword),
+            excludes_soft_lockout: settings.config.soft_lockout.is_some(),
             lockouts: sees_locks.then(|| sums.shadow_lockouts()),
         })
     }
