@@ -37,6 +37,8 @@ pub struct Directory {
     pub policies: Policies,
     /// The password policies of OpenLDAP whose ages can be read. The other directories work out expiry themselves.
     pub expiry: Vec<ExpiryPolicy>,
+    /// `passwordExp` in `cn=config` of 389 DS, if it can be read.
+    pub has_global_expiry: Option<bool>,
     /// Those of FreeIPA.
     pub grace_limits: GraceLimits,
     /// The reason if the reader account can read no account at all.
@@ -106,6 +108,7 @@ impl Directory {
             lockout: configured,
             policies: Policies { configured, ..Policies::default() },
             expiry: Vec::new(),
+            has_global_expiry: None,
             grace_limits: GraceLimits::default(),
             readable: Ok(()),
             gaps: BTreeSet::new(),

@@ -32,6 +32,8 @@ pub(super) const POLICY_ATTRIBUTES: &[&str] = &[
 ];
 /// In `cn=config`. Without it, the policies that entries name have no effect.
 pub(super) const LOCAL_POLICIES: &str = "nsslapd-pwpolicy-local";
+/// While it is off, the dates in `passwordExpirationTime` stay in the entries, but have no effect.
+pub(super) const EXPIRY_SWITCH: &str = "passwordExp";
 pub(super) const POLICY_REFERENCE: &str = "pwdPolicySubentry";
 pub(super) const OPTIONAL_ATTRIBUTES: &[&str] =
     &["pwdUpdateTime", "passwordRetryCount", "retryCountResetTime", "accountUnlockTime", POLICY_REFERENCE];
@@ -53,7 +55,7 @@ pub(super) fn facts<'e>(
         _ if visible.entry.has_value("nsAccountLock", "true") => AccountStatus::Disabled,
         // With `passwordMustChange`, an administrator's reset sets it to 1970.
         Some(DirectoryTime(0)) => AccountStatus::MustChangePassword,
-        Some(end) if end <= now => AccountStatus::PasswordExpired,
+        Some(end) if end <= now && !is_expiry_off(visible.entry, directory) => AccountStatus::PasswordExpired,
         Some(_) | None => AccountStatus::Usable,
     };
     Ok(EntryFacts {
@@ -72,8 +74,18 @@ pub(super) fn facts<'e>(
     })
 }
 
+/// Returns the DN of the local policy that applies to an account.
+pub(super) fn local_policy<'e>(entry: &'e Entry, directory: &Directory) -> Option<&'e str> {
+    entry.text(POLICY_REFERENCE).filter(|_| !directory.policies.ignores_references)
+}
+
+/// Returns true if the account is under the global policy, and that is known to let no password expire.
+pub(super) fn is_expiry_off(entry: &Entry, directory: &Directory) -> bool {
+    directory.has_global_expiry == Some(false) && local_policy(entry, directory).is_none()
+}
+
 fn change(visible: VisibleEntry<'_>, policy: AppliedPolicy, directory: &Directory) -> PasswordChange {
-    let is_local = !directory.policies.ignores_references && visible.entry.text(POLICY_REFERENCE).is_some();
+    let is_local = local_policy(visible.entry, directory).is_some();
     // `pwdUpdateTime` stays in the entry when `passwordTrackUpdateTime` is turned off. If we went by it then, we would
     // miss every later change.
     let may_track = policy.read.map_or(!is_local, |read| read.tracks_passwords);

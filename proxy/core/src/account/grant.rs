@@ -125,10 +125,8 @@ pub fn policy_advice(kind: Kind, grantee: &Grantee, is_default_missing: bool) ->
 
 /// Returns the `aci` with which 389 DS shows the policy in `cn=config`.
 pub fn configuration_rule(reader: &str) -> String {
-    aci(
-        &[&["objectClass", directory_server_389::LOCAL_POLICIES], directory_server_389::POLICY_ATTRIBUTES].concat(),
-        reader,
-    )
+    let first = ["objectClass", directory_server_389::LOCAL_POLICIES, directory_server_389::EXPIRY_SWITCH];
+    aci(&[&first, directory_server_389::POLICY_ATTRIBUTES].concat(), reader)
 }
 
 fn aci(attributes: &[&str], reader: &str) -> String {

@@ -3,6 +3,7 @@
 use bindproxy_codec::search::{Entry, Search};
 
 use super::directory::{Directory, Expiry};
+use super::directory_server_389::EXPIRY_SWITCH;
 use super::kind::Kind;
 use super::time::DirectoryTime;
 use super::{directory_server_389, expiry};
@@ -26,9 +27,9 @@ pub fn search(dn: &str, kind: Kind) -> Search {
 
 /// Returns the search that tells whether the date in the entry applies. 389 DS leaves the date in place when the account
 /// gets a local policy without expiry.
-pub fn policy_search(entry: &Entry) -> Option<Search> {
+pub fn policy_search(entry: &Entry, directory: &Directory) -> Option<Search> {
     entry.text("passwordExpirationTime")?;
-    Some(Search::of_entry(entry.text(directory_server_389::POLICY_REFERENCE)?, &["passwordExp"]))
+    Some(Search::of_entry(directory_server_389::local_policy(entry, directory)?, &[EXPIRY_SWITCH]))
 }
 
 /// Returns the next expiry. `policy` is the result of [`policy_search`].
@@ -38,8 +39,10 @@ pub fn of(entry: &Entry, policy: Option<&Entry>, directory: &Directory, now: Dir
     let (password, account) = match directory.kind {
         Kind::OpenLdap => (expiry::certain_end(entry, &directory.expiry), time("pwdEndTime")),
         Kind::DirectoryServer389 => {
-            let applies = policy_search(entry).is_none()
-                || policy.is_some_and(|it| directory_server_389::is_on(it, "passwordExp") == Some(true));
+            let applies = match directory_server_389::local_policy(entry, directory) {
+                Some(_) => policy.is_some_and(|it| directory_server_389::is_on(it, EXPIRY_SWITCH) == Some(true)),
+                None => !directory_server_389::is_expiry_off(entry, directory),
+            };
             (time("passwordExpirationTime").filter(|it| applies && it.unix_seconds() != NEVER_AT_389), None)
         }
         Kind::FreeIpa => (time("krbPasswordExpiration"), time("krbPrincipalExpiration")),

@@ -159,8 +159,8 @@ pub fn questions(directory: &Directory, root: &Entry) -> Vec<(PolicyDiscoveryQue
             );
         }
         Kind::DirectoryServer389 => {
-            let attributes =
-                [directory_server_389::POLICY_ATTRIBUTES, &[directory_server_389::LOCAL_POLICIES]].concat();
+            let switches = [directory_server_389::LOCAL_POLICIES, directory_server_389::EXPIRY_SWITCH];
+            let attributes = [directory_server_389::POLICY_ATTRIBUTES, &switches].concat();
             ask(PolicyDiscoveryQuery::DefaultPolicy, vec![Search::of_entry("cn=config", &attributes)]);
             ask(
                 PolicyDiscoveryQuery::Principal,
@@ -220,6 +220,7 @@ pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries:
                 Kind::DirectoryServer389 => {
                     policies.ignores_references =
                         directory_server_389::is_on(first, directory_server_389::LOCAL_POLICIES) == Some(false);
+                    directory.has_global_expiry = directory_server_389::is_on(first, directory_server_389::EXPIRY_SWITCH);
                     directory_server_389::global_policy(first)
                 }
                 Kind::OpenDj => opendj::policy::learn_configuration(policies, entries),

@@ -86,7 +86,7 @@ impl Inquiry<'_> {
             },
         };
         let Some(entry) = self.optional_entries(own_expiry::search(&dn, kind)).await?.pop() else { return Ok(()) };
-        let policy = match own_expiry::policy_search(&entry) {
+        let policy = match own_expiry::policy_search(&entry, &self.directory) {
             Some(search) => self.optional_entries(search).await?.pop(),
             None => None,
         };

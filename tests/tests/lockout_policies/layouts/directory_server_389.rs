@@ -1,5 +1,6 @@
 use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, MANAGER, MANAGER_PASSWORD, PEOPLE};
+use bindproxy_tests::free_ipa::time_after;
 use bindproxy_tests::front;
 use bindproxy_tests::request::Change;
 use bindproxy_tests::test_directory::TestDirectory;
@@ -93,6 +94,16 @@ fn from_a_new_server_to_local_policies() {
     Layout { init_says, expected: Expected::Reason("PolicyUnreadable"), ..layout("hidden-default") }.play();
 
     add_rule(server, "cn=config", &grant::configuration_rule(reader));
+    // The date stays in the entry when expiry is disabled.
+    let dated = &server.add_user("dated-reader", PASSWORD);
+    add_rule(server, SUFFIX, &grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(dated)));
+    add_rule(server, "cn=config", &grant::configuration_rule(dated));
+    front::replace(&mut server.admin(), dated, &[("passwordExpirationTime", &time_after(5 * 86_400))]);
+    for switch in ["on", "off"] {
+        front::replace(&mut server.admin(), "cn=config", &[("passwordExp", switch)]);
+        let check = crate::check(server, dated, PASSWORD);
+        assert_eq!(check.contains("the password of the service account expires"), switch == "on", "{check}");
+    }
     let one_suffix = layout("ordinary").play();
 
     let users = add_second_suffix(server);
