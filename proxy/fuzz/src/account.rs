@@ -26,7 +26,7 @@ pub fn account(data: &[u8]) {
             policy_discovery::learn(&mut directory, question, std::slice::from_ref(&entry), NOW);
         }
         directory.policies.add(&entry.dn, read::policy(&entry, &directory));
-        policy_discovery::resolve_default_policy(&mut directory, &[]);
+        bindproxy_core::account::default_policy::resolve(&mut directory, &[]);
         let mut searches = people.locked(&directory, NOW);
         match Lookup::of(name, &directory) {
             Some(Lookup::Entry(search)) => searches.push(search),

@@ -8,6 +8,7 @@ use bindproxy_core::account::assessment::Survey;
 use bindproxy_core::account::{Directory, DirectoryTime, Unreadable, policy_discovery, system_accounts};
 use bindproxy_help_desk::api::{CheckFinding, CheckReport, CheckResult};
 use bindproxy_help_desk::words::rfc3339;
+use futures_util::future::join_all;
 use tokio::task::JoinError;
 
 use super::logins::{LoginProblem, Logins};
@@ -61,11 +62,15 @@ pub async fn check_connectivity(
             check_server(&dialer, &targets, &target, context, longest).await
         })
     };
-    let asked: Vec<_> = targets.iter().map(ask).collect();
+    let asked: Vec<_> = targets.iter().map(&ask).collect();
     let relayed = relays.check_connectivity(dialer, longest);
     let mut findings: Vec<_> = targets.upstreams().iter().flat_map(|upstream| discovery_findings(upstream)).collect();
-    for asking in asked {
-        findings.extend(asking.await.unwrap_or_else(|error| vec![task_failed(&error)]));
+    let answers = join_all(asked).await;
+    for (target, mut answer) in targets.iter().zip(answers) {
+        if targets.reader.as_ref().is_some_and(|reader| reader.has_new_evidence_for(&target.name)) {
+            answer = ask(target).await;
+        }
+        findings.extend(answer.unwrap_or_else(|error| vec![task_failed(&error)]));
     }
     findings
         .extend(targets.different_directories().map(|problem| CheckFinding::failed("upstreams".to_owned(), &problem)));
@@ -356,7 +361,8 @@ fn soft_lockout_findings(
         );
         findings.push(finding("budget", CheckResult::Good, message));
     }
-    findings.push(match guesses::allowed(directory.known_lockout(), settings) {
+    let lockout = directory.known_lockout().filter(|_| !directory.may_lock_unseen());
+    findings.push(match guesses::allowed(lockout, settings) {
         Ok(message) => finding("guesses", CheckResult::Good, message),
         Err(message) => finding("guesses", CheckResult::Warning, message),
     });

@@ -9,6 +9,7 @@
 
 pub(crate) mod attachment;
 pub(crate) mod check;
+pub(crate) mod concurrent_surveys;
 pub(crate) mod connection;
 pub(crate) mod discover;
 pub(crate) mod groups;

@@ -1,7 +1,6 @@
 //! Collects the evidence for [`assessment::assess`], which decides whether an old password can lock an account.
 
 use bindproxy_core::account::assessment::{self, Observed, Options, Survey};
-use bindproxy_core::account::invisible::InvisibleLogins;
 use bindproxy_core::time::ProcessTick;
 use bindproxy_status::Safety;
 
@@ -42,9 +41,11 @@ pub fn assess(targets: &Targets, target: Option<&Target>, survey: Survey<'_>, ci
     let reader = targets.reader.as_deref();
     let observed = Observed {
         too_many_logins: reader.is_some_and(|reader| reader.has_too_many_logins()),
-        invisible_accounts: reader
-            .zip(target)
-            .is_some_and(|(reader, target)| reader.invisible_logins(&target.name, InvisibleLogins::is_gap)),
+        invisible_accounts: reader.zip(target).is_some_and(|(reader, target)| {
+            reader
+                .directory(&target.name)
+                .is_some_and(|it| reader.invisible_logins(&target.name, |all| all.is_risk(&it)))
+        }),
         unrecognized_rejection: target.is_some_and(|it| {
             it.answers.has_unrecognized_rejection(|verdict| targets.rules.has_rule_for(verdict), now)
         }),

@@ -11,13 +11,12 @@ use bindproxy_core::account::{Directory, Lockout};
 use bindproxy_status::{Access, AccessReason, Safety};
 
 use super::connection::connect::Dialer;
-use super::pdc_emulator;
 use super::reader::{ReadError, own_expiry};
 use super::safety::{self, Circumstances};
 use super::server::Target;
-use super::server::permits::Permits;
 use super::targets::Targets;
-use super::unpooled_reads::{self, InquiryError};
+use super::unpooled_reads::InquiryError;
+use super::{concurrent_surveys, pdc_emulator};
 use crate::metrics::Metrics;
 
 /// The interval of the surveys while the service account is rejected, so that the end of its lockout is noticed soon.
@@ -75,21 +74,21 @@ pub async fn run(
 }
 
 async fn survey_all<'a>(dialer: &Dialer, targets: &'a Targets) -> Vec<Surveyed<'a>> {
-    let permits = Permits::new(u32::MAX);
     let limit = targets.policy.request_timeout_seconds.duration();
-    let mut round = Vec::new();
-    for target in targets.representatives() {
-        // The login would hold the service account's lease until its timeout, and delay the reads at the other servers.
-        let is_stalled = target.state.is_stalled() && targets.has_healthy_server();
-        let result = match (targets.reader.as_ref().filter(|_| !is_stalled), permits.try_take()) {
-            (Some(reader), Some(permit)) => Some(unpooled_reads::survey(dialer, target, permit, reader, limit).await),
-            (None, _) | (_, None) => None,
-        };
-        if let Some(reader) = &targets.reader {
-            reader.note_survey_attempt();
-        }
-        let is_down = is_stalled || matches!(&result, Some(Err(error)) if error.is_outage(target));
-        round.push(Surveyed { target, result, is_down });
+    // The login would hold the service account's lease until its timeout, and delay the reads at the other servers.
+    let is_stalled = |target: &Target| target.state.is_stalled() && targets.has_healthy_server();
+    let servers = targets.representatives().into_iter();
+    let mut round: Vec<_> =
+        servers.map(|target| Surveyed { target, result: None, is_down: is_stalled(target) }).collect();
+    let Some(reader) = &targets.reader else { return round };
+    let asked: Vec<_> = round.iter().filter(|it| !it.is_down).map(|it| it.target).collect();
+    if asked.len() < round.len() {
+        reader.note_survey_attempt();
+    }
+    let results = concurrent_surveys::run(dialer, &asked, reader, limit).await;
+    for (surveyed, result) in round.iter_mut().filter(|it| !it.is_down).zip(results) {
+        surveyed.is_down = matches!(&result, Some(Err(error)) if error.is_outage(surveyed.target));
+        surveyed.result = result;
     }
     round
 }

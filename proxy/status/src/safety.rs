@@ -12,7 +12,7 @@ const UNPROTECTED: &str = "not every account is protected";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "reason", rename_all_fields = "camelCase")]
 pub enum Safety {
-    /// The directory never locks an account.
+    /// No policy that is configured or can be read locks an account.
     NoLockout,
     /// One old password costs `failures` of the `max_failures` that lock an account. An account stays open with up to
     /// `old_passwords` different old passwords on its owner's devices.
@@ -121,7 +121,7 @@ fn counted(failures: u32) -> String {
 impl fmt::Display for Safety {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Self::NoLockout => f.write_str("the directory never locks an account"),
+            Self::NoLockout => f.write_str("no known lockout policy locks an account"),
             Self::Safe { failures, max_failures, old_passwords } => {
                 let cost = counted(failures);
                 let old = if old_passwords == 1 { "old password" } else { "old passwords" };

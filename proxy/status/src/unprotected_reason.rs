@@ -31,6 +31,8 @@ pub enum UnprotectedReason {
     DifferentSoftLockout,
     #[error("a cluster member runs but cannot connect, so it shares no failures")]
     SeparatedMember,
+    #[error("an account was locked sooner than its known policy allows, so the directory hides a stricter one")]
+    EarlyLockout,
     /// Unknown reasons of later versions are read as this one.
     #[error("the state of an account cannot be read")]
     #[serde(other)]
@@ -49,6 +51,10 @@ impl UnprotectedReason {
             Self::UnrecognizedRejection => Some("`bindproxy status` shows the rule to add to cache.verdicts.rules"),
             Self::DifferentKey => Some("`bindproxy status` names the member; give all members the same cache.keyFile"),
             Self::DifferentSoftLockout | Self::SeparatedMember => Some("`bindproxy status` names the member"),
+            Self::EarlyLockout => Some(
+                "`bindproxy status` names the account; let the service account read its policy, or set lockoutPolicy to \
+                 that policy",
+            ),
             Self::HiddenCounter
             | Self::HiddenPolicy
             | Self::HiddenLock

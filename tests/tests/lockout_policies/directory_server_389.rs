@@ -164,7 +164,7 @@ fn what_is_hidden_for_one_account_is_not_taken_for_absent() {
         let dn = server.add_user(&format!("without-{attribute}"), "right");
         setting.added.push(dn.clone());
         setting.hide(&dn, attribute);
-        reading.guess(&dn, 1);
+        assert_eq!(login(&reading.proxy.endpoint(), &dn, "right"), 0);
         reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 0.0);
         wait::until_true(attribute, PATIENCE, || reading.safety()["gap"] == gap);
         assert_eq!(server.admin().ask(&request::delete(&dn)).code(), 0);

@@ -8,6 +8,7 @@ mod first_read;
 mod layouts;
 mod openldap;
 mod samba;
+mod several_servers;
 
 use std::process::Command;
 
@@ -44,7 +45,7 @@ const POLICIES: [(u32, u32, &str); 3] = [
         "an old password causes 1 failure and the lockout threshold is 3, so an account tolerates up to 2 old \
         passwords",
     ),
-    (0, 0, "the directory never locks an account"),
+    (0, 0, "no known lockout policy locks an account"),
 ];
 
 /// Returns what `check --connect` says with this reader account.

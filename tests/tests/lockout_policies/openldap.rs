@@ -98,7 +98,7 @@ fn hidden_names_of_policies_fail_the_check_beside_a_policy_that_cannot_be_read()
 }
 
 #[test]
-fn an_account_that_alone_is_hidden_is_found_when_it_is_read_and_other_entries_change_nothing() {
+fn an_account_that_alone_is_hidden_is_found_when_it_logs_in_and_other_entries_change_nothing() {
     let only = "to filter=(|(uid=secret)(!(uid=*))) attrs=pwdFailureTime by * none";
     let (slapd, reader) = with_rule(only);
     let alice = slapd.add_user("alice", "right");
@@ -121,7 +121,7 @@ fn an_account_that_alone_is_hidden_is_found_when_it_is_read_and_other_entries_ch
     assert_eq!(searches() - before.1, reads() - before.0, "one search for each read");
     assert_eq!(reading.safety()["reason"], "Safe");
 
-    reading.guess(&slapd.add_user("secret", "right"), 1);
+    assert_eq!(login(&reading.proxy.endpoint(), &slapd.add_user("secret", "right"), "right"), 0);
     reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 0.0);
     assert_eq!(reading.safety()["gap"], "HiddenCounter");
     assert_eq!(reading.explain(&alice)["account"]["failures"], slapd.failures(&alice));

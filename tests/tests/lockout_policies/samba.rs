@@ -129,7 +129,7 @@ fn a_counter_that_one_account_hides_is_not_zero() {
     reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
     let account = Added(samba, samba.add_user("closed", "right"));
     samba.modify(&account.1, &[(Change::Replace, "nTSecurityDescriptor", &[&all_but_the_counter()])]);
-    reading.guess(&account.1, 1);
+    assert_eq!(login(&reading.proxy.endpoint(), &account.1, "right"), 0);
     reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 0.0);
     wait::until_true("the reason", PATIENCE, || reading.safety()["gap"] == "HiddenCounter");
     assert_eq!(reading.explain(&account.1)["account"]["failuresHidden"], true);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bindproxy_codec::search::Entry;
 
+use super::controller::FAILURE_COUNTER;
 use super::directory::Directory;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
 use super::policy::{AppliedPolicy, PasswordPolicy};
@@ -35,7 +36,6 @@ pub(super) const DOMAIN_POLICY_ATTRIBUTES: [&str; 3] =
 pub(super) const POLICY_ATTRIBUTES: [&str; 3] =
     ["msDS-LockoutThreshold", "msDS-LockoutObservationWindow", "msDS-LockoutDuration"];
 pub(super) const POLICY_REFERENCE: &str = "msDS-ResultantPSO";
-pub(super) const FAILURE_COUNTER: &str = "badPwdCount";
 
 /// UF_LOCKOUT of `msDS-User-Account-Control-Computed` ([MS-ADTS] 3.1.1.4.5.17).
 const LOCKED: u32 = 0x10;
@@ -97,7 +97,7 @@ pub(super) fn facts<'e>(
 ///
 /// The attribute is not replicated, so it is also absent at a controller where the account was neither created nor
 /// used. No filter tells that from a missing right. We take it for 0 only if the attributes that come with it are
-/// absent too, and this controller has shown the counter of some other account.
+/// absent too, and a controller of the domain has shown the counter of some account.
 fn count(visible: VisibleEntry<'_>, directory: &Directory) -> Option<u32> {
     let has = |name: &str| visible.entry.text(name).is_some();
     match visible.count(FAILURE_COUNTER) {
@@ -106,7 +106,7 @@ fn count(visible: VisibleEntry<'_>, directory: &Directory) -> Option<u32> {
         Some(1..) if !has("badPasswordTime") => None,
         Some(count) => Some(count),
         None if has("badPasswordTime") || has("lastLogoff") || !has("pwdLastSet") => None,
-        None => directory.shown.contains(FAILURE_COUNTER).then_some(0),
+        None => directory.may_show_counter().then_some(0),
     }
 }
 

@@ -73,6 +73,10 @@ fn of_server(options: &Options<'_>, directory: Option<&Directory>, observed: Obs
     let gap = readable.map_or(soft_lockout.map(|_| UnprotectedReason::Unreadable), |it| worst_gap(it, soft_lockout));
     let lockout = directory.and_then(|directory| directory.lockout).or(options.lockout);
     let lockout = lockout.filter(|_| directory.is_none_or(|it| it.policies.covers_default_policy()));
+    // With account state tracking, an old password causes one failure whatever the policy is. The TTL and soft lockout
+    // depend on the real threshold, so they must not rely on a policy that only seems never to lock.
+    let needs_threshold = soft_lockout.is_some() || !readable.is_some_and(Directory::is_tracked);
+    let lockout = lockout.filter(|_| !(needs_threshold && directory.is_some_and(Directory::may_lock_unseen)));
     // Nothing that is hidden matters where no policy locks.
     let hides_policy = directory.is_some_and(Directory::has_hidden_policy);
     let predicted = match (lockout, gap) {
@@ -121,7 +125,7 @@ pub fn worst_gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> O
         | UnprotectedReason::DifferentKey
         | UnprotectedReason::DifferentSoftLockout
         | UnprotectedReason::SeparatedMember => Some(0),
-        UnprotectedReason::HiddenPolicy => Some(1),
+        UnprotectedReason::HiddenPolicy | UnprotectedReason::EarlyLockout => Some(1),
         // It says nothing about the accounts of this directory.
         UnprotectedReason::OtherDomains => None,
         // Only soft lockout needs the failure count and each account's own threshold.

@@ -6,6 +6,8 @@ use bindproxy_codec::search::{Entry, Search};
 pub const NAME: &str = "dsServiceName";
 /// The attribute of the domain's entry with the [`NAME`] of its PDC emulator ([MS-ADTS] 3.1.1.1.11).
 pub(super) const PDC_EMULATOR: &str = "fSMORoleOwner";
+/// It is not replicated, so each controller has its own.
+pub(super) const FAILURE_COUNTER: &str = "badPwdCount";
 const READ_ONLY: &str = "msDS-isRODC";
 /// LDAP_CAP_ACTIVE_DIRECTORY_PARTIAL_SECRETS_OID ([MS-ADTS] 3.1.1.3.4.3).
 const PARTIAL_SECRETS: &str = "1.2.840.113556.1.4.1920";

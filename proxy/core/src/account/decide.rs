@@ -354,6 +354,8 @@ pub(crate) mod tests {
             last_write: None,
             failures: Some(failures),
             policy: AccountPolicy::Own(Lockout::After(policy)),
+            gap: None,
+            early_lockout: None,
             last_failure: (failures > 0).then(|| at(NOW - 100 + i64::from(failures))),
             doubtful_failures: 0,
             failures_began: None,

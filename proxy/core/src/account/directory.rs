@@ -1,10 +1,11 @@
 //! The facts about a directory that are needed to read its accounts.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bindproxy_status::UnprotectedReason;
 
 use super::clock::ClockLead;
+use super::controller::FAILURE_COUNTER;
 use super::expiry::ExpiryPolicy;
 use super::grace::GraceLimits;
 use super::kind::Kind;
@@ -45,6 +46,8 @@ pub struct Directory {
     pub readable: Result<(), Unreadable>,
     /// What the policy discovery has found to be hidden or unknown, for at least one account.
     pub gaps: BTreeSet<UnprotectedReason>,
+    /// For the gaps that an account has shown, the DN of one.
+    pub gap_examples: BTreeMap<UnprotectedReason, String>,
     /// True if the policy discovery has found an account that hides which policy it names.
     pub hides_policy_references: bool,
     /// The attributes that were seen with a value. For any other, the reader account may have the right to search it
@@ -78,6 +81,8 @@ pub struct Domain {
     /// The name of the controller to which all others pass their failures, and which locks by the sum. `None` if it
     /// cannot be read, and at Samba, whose controllers each count by themselves.
     pub pdc_emulator: Option<String>,
+    /// True if another controller shows `badPwdCount`. Access rights are replicated, so this one would show it too.
+    pub is_counter_shown_elsewhere: bool,
 }
 
 impl Domain {
@@ -112,11 +117,34 @@ impl Directory {
             grace_limits: GraceLimits::default(),
             readable: Ok(()),
             gaps: BTreeSet::new(),
+            gap_examples: BTreeMap::new(),
             hides_policy_references: false,
             shown: BTreeSet::new(),
             tracks_passwords: true,
             clock_lead: None,
         }
+    }
+
+    pub fn note_gap(&mut self, gap: UnprotectedReason, account: &str) {
+        self.gaps.insert(gap);
+        self.gap_examples.entry(gap).or_insert_with(|| account.to_owned());
+    }
+
+    /// Returns true if no known policy locks, but a hidden default policy or a password backend may.
+    pub fn may_lock_unseen(&self) -> bool {
+        let is_view_partial = self.policies.is_default_presumed || self.passes_through;
+        self.lockout == Some(Lockout::Never) && self.policies.configured.is_none() && is_view_partial
+    }
+
+    /// Returns true if `other` proves that this domain controller does not hide `badPwdCount`, which is not replicated.
+    /// A new controller has no account with that attribute.
+    pub fn learns_counter_from(&self, other: &Self) -> bool {
+        let is_same_domain = self.kind.counts_per_server() && self.domain.dns.eq_ignore_ascii_case(&other.domain.dns);
+        is_same_domain && !self.is_global_catalog && !self.may_show_counter() && other.shown.contains(FAILURE_COUNTER)
+    }
+
+    pub(super) fn may_show_counter(&self) -> bool {
+        self.shown.contains(FAILURE_COUNTER) || self.domain.is_counter_shown_elsewhere
     }
 
     pub fn has_hidden_policy(&self) -> bool {

@@ -11,11 +11,14 @@ use bindproxy_codec::name::FoldedName;
 use bindproxy_status::UnprotectedReason;
 
 use super::directory::Directory;
+use super::suffixes;
 use crate::time::ProcessTick;
 
 const NAMES_FOR_GAP: usize = 3;
 /// Each name costs every survey a search.
 const MAX_NAMES_PER_AREA: usize = 6;
+/// The names that may be root DNs have their own limit, or they would leave no room for hidden accounts.
+const MAX_ROOT_DNS: usize = 32;
 const MAX_NAME_LENGTH: usize = 1_024;
 /// How long an entry must stay invisible to count.
 pub const CONFIRMATION_DELAY: Duration = Duration::from_secs(10);
@@ -28,6 +31,15 @@ pub enum Sign {
     NotFound,
     /// The login needed no read, and no earlier read is known to have found one, as after a restart.
     NeverFound,
+}
+
+/// A successful login whose entry may be invisible.
+#[derive(Clone, Copy, Debug)]
+pub struct Login<'a> {
+    pub name: &'a [u8],
+    pub sign: Sign,
+    /// True if the response had the password policy control, which slapd sends only for an entry under ppolicy.
+    pub has_policy_control: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +58,14 @@ struct Witness {
     /// The first and the last search that found no entry.
     missing: Option<(ProcessTick, ProcessTick)>,
     area: Area,
+    /// False for a name at OpenLDAP that nothing shows to have an entry under ppolicy.
+    has_policy: bool,
+}
+
+impl Witness {
+    fn parent(&self) -> &[u8] {
+        self.folded.splitn(2, |octet| *octet == b',').nth(1).unwrap_or_default()
+    }
 }
 
 /// The invisible names at one server.
@@ -54,9 +74,12 @@ pub struct InvisibleLogins(Vec<Witness>);
 
 impl InvisibleLogins {
     /// Notes a successful login. Returns true if a survey should look for the entries soon.
-    pub fn note_login(&mut self, name: &[u8], sign: Sign, directory: &Directory, now: ProcessTick) -> bool {
+    pub fn note_login(&mut self, login: Login<'_>, directory: &Directory, now: ProcessTick) -> bool {
+        let Login { name, sign, has_policy_control } = login;
+        let has_policy = has_policy_control || !directory.kind.has_root_dn_per_database();
         let folded = FoldedName::new(name);
         if let Some(known) = self.0.iter_mut().find(|it| *it.folded == *folded.as_bytes()) {
+            known.has_policy |= has_policy;
             // No survey searches for an exempt name, so its note must be able to end.
             if known.area != Area::Exempt || sign == Sign::NotFound {
                 known.last_login = now;
@@ -68,13 +91,18 @@ impl InvisibleLogins {
         if name.len() > MAX_NAME_LENGTH || (area == Area::Exempt && missing.is_none()) {
             return false;
         }
-        if self.0.iter().filter(|it| it.area == area).count() >= MAX_NAMES_PER_AREA {
-            let unproven = self.0.iter().position(|it| it.area == area && it.missing.is_none());
+        let witness =
+            Witness { name: name.into(), folded: folded.as_bytes().into(), last_login: now, missing, area, has_policy };
+        let may_be_root_dn = self.may_be_root_dn(&witness);
+        let is_rival = |it: &Witness| it.area == area && self.may_be_root_dn(it) == may_be_root_dn;
+        let limit = if may_be_root_dn { MAX_ROOT_DNS } else { MAX_NAMES_PER_AREA };
+        if self.0.iter().filter(|it| is_rival(it)).count() >= limit {
+            let unproven = self.0.iter().position(|it| is_rival(it) && it.missing.is_none());
             let Some(place) = unproven.filter(|_| missing.is_some()) else { return false };
             self.0.remove(place);
         }
         let was_pending = self.is_pending(now);
-        self.0.push(Witness { name: name.into(), folded: folded.as_bytes().into(), last_login: now, missing, area });
+        self.0.push(witness);
         !was_pending && self.is_pending(now)
     }
 
@@ -103,6 +131,19 @@ impl InvisibleLogins {
         self.has_several(CONFIRMATION_DELAY)
     }
 
+    /// Returns true for a gap whose accounts may be locked. At a slapd without ppolicy, only a backend could do that, and
+    /// `lockoutPolicy` would say so.
+    pub fn is_risk(&self, directory: &Directory) -> bool {
+        let has_policy = !directory.policies.named.is_empty() || self.0.iter().any(|it| it.has_policy);
+        self.is_gap() && (has_policy || directory.policy().is_some() || directory.passes_through)
+    }
+
+    /// Glued databases share a naming context, but each has its root DN below its own suffix.
+    fn may_be_root_dn(&self, witness: &Witness) -> bool {
+        let is_sibling = |other: &Witness| other.folded != witness.folded && other.parent() == witness.parent();
+        !witness.has_policy && !self.0.iter().any(is_sibling)
+    }
+
     /// Returns true if an early survey could confirm a gap. That ends soon, because a slow survey may never get to the names.
     pub fn is_pending(&self, now: ProcessTick) -> bool {
         let is_recent = |it: &Witness| it.missing.is_some_and(|(first, _)| now.since(first) < 3 * CONFIRMATION_DELAY);
@@ -111,7 +152,9 @@ impl InvisibleLogins {
 
     fn has_several(&self, missing_for: Duration) -> bool {
         let counts = |it: &&Witness| {
-            it.area != Area::Exempt && it.missing.is_some_and(|(first, last)| last.since(first) >= missing_for)
+            it.area != Area::Exempt
+                && it.missing.is_some_and(|(first, last)| last.since(first) >= missing_for)
+                && !self.may_be_root_dn(it)
         };
         let counted = || self.0.iter().filter(counts);
         counted().any(|one| counted().filter(|other| other.area == one.area).count() >= NAMES_FOR_GAP)
@@ -121,9 +164,16 @@ impl InvisibleLogins {
 impl Area {
     fn of(name: &[u8], directory: &Directory) -> Self {
         let Some(dn) = Dn::parse(name) else {
-            let may_be_foreign =
-                directory.has_configured_bases || directory.gaps.contains(&UnprotectedReason::OtherDomains);
-            return if may_be_foreign { Self::Exempt } else { Self::Elsewhere };
+            // An account of another domain in the forest may have this domain's name as its UPN suffix.
+            let prefix = name.iter().position(|octet| *octet == b'\\').map(|end| &name[..end]);
+            let is_own =
+                directory.domain.names().any(|own| prefix.is_some_and(|it| it.eq_ignore_ascii_case(own.as_bytes())));
+            let may_be_foreign = directory.gaps.contains(&UnprotectedReason::OtherDomains) && !is_own;
+            return if may_be_foreign || suffixes::excludes_accounts(directory) {
+                Self::Exempt
+            } else {
+                Self::Elsewhere
+            };
         };
         let is_within = |base: &str| Dn::parse(base).is_some_and(|base| dn.is_within(&base));
         let folded = String::from_utf8_lossy(dn.folded().as_bytes());
@@ -169,10 +219,14 @@ mod tests {
         logins.is_gap()
     }
 
+    fn login(name: &str, sign: Sign) -> Login<'_> {
+        Login { name: name.as_bytes(), sign, has_policy_control: true }
+    }
+
     fn after(names: &[&str], sign: Sign, directory: &Directory) -> InvisibleLogins {
         let mut logins = InvisibleLogins::default();
         for name in names {
-            logins.note_login(name.as_bytes(), sign, directory, ProcessTick(0));
+            logins.note_login(login(name, sign), directory, ProcessTick(0));
         }
         logins
     }
@@ -223,11 +277,41 @@ mod tests {
     }
 
     #[test]
+    fn login_names_count_unless_they_may_be_outside_of_the_base_dns_or_the_domain() {
+        for (base, has_trust, names, is_gap) in [
+            ("DC=A", false, ["1@a", "2@a", "3@a"], true),
+            ("ou=staff,dc=a", false, ["1@a", "2@a", "3@a"], false),
+            ("dc=a", true, ["1@a", "2@a", "3@a"], false),
+            ("dc=a", true, [r"A\1", r"A\2", r"A\3"], true),
+        ] {
+            let base_dns = vec![base.to_owned()];
+            let mut domain = Directory { has_configured_bases: true, base_dns, ..directory(Kind::ActiveDirectory) };
+            domain.domain.dns = "a".to_owned();
+            domain.gaps.extend(has_trust.then_some(UnprotectedReason::OtherDomains));
+            assert_eq!(survey(&mut after(&names, Sign::NotFound, &domain), &domain, 60, false), is_gap, "{names:?}");
+        }
+    }
+
+    #[test]
+    fn the_root_dns_of_glued_databases_are_no_gap_and_hide_none() {
+        let directory = directory(Kind::OpenLdap);
+        let mut logins = InvisibleLogins::default();
+        let roots: Vec<String> = (0..9).map(|number| format!("cn=root{number},ou={number},dc=b")).collect();
+        for (names, is_gap) in [(roots.iter().map(String::as_str).collect(), false), (THREE.to_vec(), true)] {
+            for name in names {
+                let login = Login { has_policy_control: false, ..login(name, Sign::NotFound) };
+                logins.note_login(login, &directory, ProcessTick(0));
+            }
+            assert_eq!(survey(&mut logins, &directory, 60, false), is_gap);
+        }
+    }
+
+    #[test]
     fn many_names_are_bounded_and_proven_ones_replace_the_others() {
         let directory = directory(Kind::OpenLdap);
         let many: Vec<String> = (10..1_000).map(|number| format!("uid={number},dc=b")).collect();
         let mut logins = after(&many.iter().map(String::as_str).collect::<Vec<_>>(), Sign::NeverFound, &directory);
-        let requests = THREE.map(|name| logins.note_login(name.as_bytes(), Sign::NotFound, &directory, ProcessTick(0)));
+        let requests = THREE.map(|name| logins.note_login(login(name, Sign::NotFound), &directory, ProcessTick(0)));
         assert_eq!((requests, logins.0.len()), ([false, false, true], MAX_NAMES_PER_AREA));
     }
 }

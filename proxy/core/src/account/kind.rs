@@ -256,6 +256,22 @@ impl Kind {
         }
     }
 
+    /// Returns true if the service account may take another policy for the default one, without any sign of that.
+    pub fn may_hide_default_policy(self) -> bool {
+        match self {
+            Self::OpenLdap => true,
+            Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory | Self::OpenDj => false,
+        }
+    }
+
+    /// Returns true if each database has an administrator whose DN is within its suffix, but needs no entry.
+    pub(crate) fn has_root_dn_per_database(self) -> bool {
+        match self {
+            Self::OpenLdap => true,
+            Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory | Self::OpenDj => false,
+        }
+    }
+
     /// Returns true if a filter can tell an absent attribute from a hidden one (see [`super::visible_entry`]).
     pub fn can_prove_absence(self) -> bool {
         match self {

@@ -5,8 +5,9 @@ use std::time::Duration;
 use bindproxy_codec::search::Entry;
 
 use super::directory::Directory;
+use super::early_lockout::FailureLock;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
-use super::policy::{AppliedPolicy, PasswordPolicy};
+use super::policy::{AppliedPolicy, PasswordPolicy, Policies, PolicyChange, PolicyReference};
 use super::state::{AccountStatus, EntryFacts, Lock, LockEnd, Unreadable};
 use super::time::DirectoryTime;
 use super::visible_entry::VisibleEntry;
@@ -24,6 +25,7 @@ pub(super) const STATE_ATTRIBUTES: &[&str] = &[
     "pwdLastSuccess",
     "pwdAccountTmpLockoutEnd",
     "modifyTimestamp",
+    "entryCSN",
 ];
 pub(super) const POLICY_ATTRIBUTES: &[&str] =
     &["pwdLockout", "pwdMaxFailure", "pwdFailureCountInterval", "pwdLockoutDuration"];
@@ -43,7 +45,8 @@ pub(super) fn facts<'e>(
 ) -> Result<EntryFacts<'e>, Unreadable> {
     let facts = ppolicy::facts_of_open_account(visible, policy, now)?;
     // Without `pwdLockout`, slapd still writes locks, but ignores them.
-    let honours_locks = policy.in_force().is_none_or(|policy| policy.honours_locks);
+    let honours_locks = policy.in_force().is_none_or(|policy| policy.honours_locks)
+        || is_locked_by_hidden_default(visible.entry, &directory.policies);
     let lock_time = policy.in_force().and_then(|policy| policy.lock_time);
     let last_failure = facts.last_failure;
     Ok(EntryFacts {
@@ -54,6 +57,23 @@ pub(super) fn facts<'e>(
         status: status(visible.entry, honours_locks, directory, now),
         ..facts
     })
+}
+
+/// Returns true if the presumed default policy cannot have written the account's lock.
+fn is_locked_by_hidden_default(entry: &Entry, policies: &Policies) -> bool {
+    policies.is_default_presumed
+        && entry.text(POLICY_REFERENCE).is_none()
+        && FailureLock::of(entry).is_some_and(|lock| lock.contradicts_lax_policies(policies))
+}
+
+/// Returns true if a `no_policy` rule exempts the account.
+///
+/// The server also names no policy for an account in another directory, or for one without a local password. If that
+/// account passed for exempt, guesses could lock it there.
+pub(super) fn has_no_policy(entry: &Entry, directory: &Directory) -> bool {
+    directory.policies.generates_references
+        && !directory.passes_through
+        && [POLICY_REFERENCE, "pwdFailureTime"].iter().all(|attribute| entry.values(attribute).is_empty())
 }
 
 fn lock(visible: VisibleEntry<'_>, lock_time: Option<Duration>, now: DirectoryTime) -> Lock {
@@ -73,11 +93,15 @@ fn lock(visible: VisibleEntry<'_>, lock_time: Option<Duration>, now: DirectoryTi
 /// slapd stores only the start of a lockout, and an entry does not name the default policy.
 pub(super) fn lock_end(
     visible: VisibleEntry<'_>,
+    reference: PolicyReference<'_>,
     policy: AppliedPolicy,
     directory: &Directory,
     now: DirectoryTime,
 ) -> LockEnd {
     let policies = &directory.policies;
+    if policies.observed_for(reference).is_some() || policy.read.is_some_and(|read| !read.honours_locks) {
+        return LockEnd::Unknown;
+    }
     let is_ambiguous = policy.read.is_none() && policies.configured.is_none();
     let Some(since) = visible.time("pwdAccountLockedTime").filter(|_| is_ambiguous) else { return LockEnd::Known };
     let locking = policies.named.values().flatten().filter(|it| it.lockout != Lockout::Never);
@@ -106,9 +130,20 @@ fn status(entry: &Entry, honours_locks: bool, directory: &Directory, now: Direct
         AccountStatus::NotNow
     } else if entry.has_value("pwdReset", "TRUE") {
         AccountStatus::MustChangePassword
+    } else if has_no_policy(entry, directory) {
+        AccountStatus::Usable
     } else {
         expiry::status(entry, &directory.expiry, now)
     }
+}
+
+/// Notes what a policy's entry tells about the locks that slapd has written.
+pub(super) fn note_policy(policies: &mut Policies, entry: &Entry) {
+    let changed = entry.text("modifyTimestamp").and_then(DirectoryTime::from_generalized);
+    policies.last_change = policies.last_change.max(changed.map_or(PolicyChange::Hidden, PolicyChange::At));
+    let threshold = entry.text("pwdMaxFailure").and_then(|text| text.parse::<u32>().ok());
+    let ignored = threshold.filter(|threshold| *threshold > 0 && !policy(entry).honours_locks);
+    policies.lowest_ignored_threshold = policies.lowest_ignored_threshold.into_iter().chain(ignored).min();
 }
 
 pub(super) fn policy(entry: &Entry) -> PasswordPolicy {

@@ -6,7 +6,7 @@ use super::directory::{Directory, Expiry};
 use super::directory_server_389::EXPIRY_SWITCH;
 use super::kind::Kind;
 use super::time::DirectoryTime;
-use super::{directory_server_389, expiry};
+use super::{directory_server_389, expiry, openldap};
 
 /// 389 DS writes 2038-01-19 for "never".
 const NEVER_AT_389: i64 = 2_147_483_647;
@@ -37,6 +37,7 @@ pub fn of(entry: &Entry, policy: Option<&Entry>, directory: &Directory, now: Dir
     let time = |name: &str| entry.text(name).and_then(DirectoryTime::from_generalized);
     let file_time = |name: &str| entry.text(name).and_then(DirectoryTime::from_file_time);
     let (password, account) = match directory.kind {
+        Kind::OpenLdap if openldap::has_no_policy(entry, directory) => (None, time("pwdEndTime")),
         Kind::OpenLdap => (expiry::certain_end(entry, &directory.expiry), time("pwdEndTime")),
         Kind::DirectoryServer389 => {
             let applies = match directory_server_389::local_policy(entry, directory) {

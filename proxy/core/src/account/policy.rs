@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use bindproxy_codec::name::FoldedName;
 
-use super::lockout::{AccountPolicy, Lockout};
+use super::lockout::{AccountPolicy, Lockout, LockoutPolicy};
+use super::time::DirectoryTime;
 
 /// A policy as the directory has it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,8 +33,26 @@ pub(super) enum DefaultPolicy {
     Read(PasswordPolicy),
     /// OpenLDAP names it in `cn=config` only. It is one of those that were read.
     OneOfSeveral,
+    /// It is one of those that were read, or one that the directory hides or has cut from the list.
+    PerhapsHidden,
     #[default]
     Unread,
+}
+
+/// When the policies were last modified. The greater value wins when another policy is read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum PolicyChange {
+    #[default]
+    NoPolicy,
+    At(DirectoryTime),
+    Hidden,
+}
+
+impl PolicyChange {
+    /// Returns true if the policies are known to be the same as at `time`.
+    pub(super) fn is_before(self, time: DirectoryTime) -> bool {
+        matches!(self, Self::At(changed) if changed.unix_seconds() < time.unix_seconds())
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,6 +66,19 @@ pub struct Policies {
     pub(super) named: BTreeMap<Vec<u8>, Option<PasswordPolicy>>,
     /// True if the default policy holds for all accounts, whichever policy they name.
     pub(super) ignores_references: bool,
+    /// True if the directory has ended the search for policies at a limit.
+    pub is_list_truncated: bool,
+    /// True if the directory has not said which policy is the default.
+    pub(super) is_default_presumed: bool,
+    /// True if the server names the policy of each account that has one, even if the entry stores no reference.
+    pub(super) generates_references: bool,
+    /// The sampled accounts that name a policy, less those that name none.
+    pub(super) lead_of_references: i32,
+    pub(super) last_change: PolicyChange,
+    /// The lowest `pwdMaxFailure` without `pwdLockout`. slapd writes a lock at that count, but ignores it.
+    pub(super) lowest_ignored_threshold: Option<u32>,
+    /// What early lockouts have shown, by the folded DN of the policy that their accounts name.
+    pub(super) observed: BTreeMap<Option<Vec<u8>>, Lockout>,
 }
 
 /// What an entry says about its policy.
@@ -54,9 +86,22 @@ pub struct Policies {
 pub(super) enum PolicyReference<'e> {
     Default,
     Named(&'e str),
+    /// The server names it, but the entry does not. It is usually the default policy.
+    Generated(&'e str),
+    /// A server that generates references names none.
+    NoPolicy,
     Hidden,
     /// It is hidden, at a directory whose policies can all be listed.
     OneOfListed,
+}
+
+impl<'e> PolicyReference<'e> {
+    pub(super) fn dn(self) -> Option<&'e str> {
+        match self {
+            Self::Named(dn) | Self::Generated(dn) => Some(dn),
+            Self::Default | Self::NoPolicy | Self::Hidden | Self::OneOfListed => None,
+        }
+    }
 }
 
 /// The policy of one account.
@@ -105,7 +150,34 @@ impl Policies {
 
     /// Returns true if accounts that name no policy get the strictest, because it is not known which is theirs.
     pub fn is_ambiguous(&self) -> bool {
-        self.configured.is_none() && self.default_policy == DefaultPolicy::OneOfSeveral
+        self.configured.is_none() && self.default_policy == DefaultPolicy::OneOfSeveral && !self.generates_references
+    }
+
+    pub fn generates_references(&self) -> bool {
+        self.generates_references
+    }
+
+    pub fn count_sampled(&mut self, names_policy: bool) {
+        self.lead_of_references += if names_policy { 1 } else { -1 };
+    }
+
+    /// Returns true if the policy of such an account is none of those that were read.
+    pub(super) fn is_known_to_be_hidden(&self, reference: PolicyReference<'_>) -> bool {
+        let shows_lockout = self.named.values().flatten().any(|policy| policy.lockout != Lockout::Never);
+        reference.dn().map_or(self.configured.is_some() && !shows_lockout, |dn| self.get(dn).is_none())
+    }
+
+    /// Assumes from now on that `policy` also applies to the accounts that name the policy `dn`, or none.
+    pub(super) fn lower(&mut self, dn: Option<&str>, policy: LockoutPolicy) {
+        let observed = self.observed.entry(dn.map(folded)).or_insert(Lockout::Never);
+        *observed = observed.strictest(Lockout::After(policy));
+    }
+
+    pub(super) fn observed_for(&self, reference: PolicyReference<'_>) -> Option<Lockout> {
+        if self.observed.is_empty() || matches!(reference, PolicyReference::NoPolicy) {
+            return None;
+        }
+        self.observed.get(&reference.dn().map(folded)).copied()
     }
 
     /// Returns the policy with this DN, if it could be read.
@@ -120,6 +192,9 @@ impl Policies {
 
     /// Returns the longest time for which a policy locks. `None` if one locks permanently, or is not known.
     pub(super) fn longest_lock(&self) -> Option<Duration> {
+        if !self.observed.is_empty() {
+            return None;
+        }
         let mut all = self.named.values().copied().chain([self.read_default()]);
         all.try_fold(Duration::ZERO, |longest, policy| match policy? {
             PasswordPolicy { honours_locks: false, .. } => Some(longest),
@@ -130,7 +205,8 @@ impl Policies {
     /// Merges all that is known into a policy that is safe for every account under one of them.
     pub(super) fn strictest(&self) -> Option<Lockout> {
         let named = self.named.values().flatten().filter(|_| !self.ignores_references).copied();
-        named.chain(self.read_default()).map(|policy| policy.lockout).chain(self.configured).reduce(Lockout::strictest)
+        let read = named.chain(self.read_default()).map(|policy| policy.lockout);
+        read.chain(self.configured).chain(self.observed.values().copied()).reduce(Lockout::strictest)
     }
 
     pub(super) fn has_named_that_tracks_passwords(&self) -> bool {
@@ -144,6 +220,14 @@ impl Policies {
     /// Returns the policy of an account. `strictest` is that of the last policy discovery, so that reading one account
     /// changes nothing for another.
     pub(super) fn applied(&self, reference: PolicyReference<'_>, strictest: Option<Lockout>) -> AppliedPolicy {
+        let stated = self.stated(reference, strictest);
+        let Some(observed) = self.observed_for(reference) else { return stated };
+        let lockout = stated.enforced.limits().map_or(observed, |policy| observed.strictest(Lockout::After(policy)));
+        AppliedPolicy { enforced: AccountPolicy::Assumed(lockout), read: None, ..stated }
+    }
+
+    /// Returns the policy of an account according to the directory and the configuration.
+    fn stated(&self, reference: PolicyReference<'_>, strictest: Option<Lockout>) -> AppliedPolicy {
         let own = |lockout, read| AppliedPolicy { enforced: AccountPolicy::Own(lockout), read, may_be_stricter: false };
         let read = |policy: PasswordPolicy| {
             own(self.configured.unwrap_or(Lockout::Never).strictest(policy.lockout), Some(policy))
@@ -165,10 +249,18 @@ impl Policies {
                 self.get(dn).map_or(own(configured, None), named)
             }
             (PolicyReference::Named(dn), _, _) => self.get(dn).map_or(assumed, named),
-            (PolicyReference::Default, DefaultPolicy::Read(policy), _) => read(policy),
-            (PolicyReference::Default, DefaultPolicy::OneOfSeveral, Some(configured)) => {
-                own(self.no_laxer_than_all(configured), None)
+            (PolicyReference::Generated(dn), _, configured) => {
+                self.get(dn).map_or(configured.map_or(assumed, |configured| own(configured, None)), read)
             }
+            // If most accounts have no policy, none of them was exempted, and the configured one stands for their backend.
+            (PolicyReference::NoPolicy, _, Some(configured)) if self.lead_of_references < 0 => own(configured, None),
+            (PolicyReference::NoPolicy, _, _) => named(Lockout::Never.into()),
+            (PolicyReference::Default, DefaultPolicy::Read(policy), _) => read(policy),
+            (
+                PolicyReference::Default,
+                DefaultPolicy::OneOfSeveral | DefaultPolicy::PerhapsHidden,
+                Some(configured),
+            ) => own(self.no_laxer_than_all(configured), None),
             (PolicyReference::Default, DefaultPolicy::OneOfSeveral, None) => {
                 AppliedPolicy { may_be_stricter: false, ..assumed }
             }
@@ -186,7 +278,7 @@ impl Policies {
     }
 
     fn has_read_all(&self) -> bool {
-        self.named.values().all(Option::is_some)
+        !self.is_list_truncated && self.named.values().all(Option::is_some)
     }
 
     /// Returns the configured policy, unless it locks later than every policy of the directory. The default is one of

@@ -11,7 +11,7 @@ use super::directory::{Directory, Domain};
 use super::expiry::{self, ExpiryPolicy};
 use super::kind::Kind;
 use super::lockout::Lockout;
-use super::policy::{DefaultPolicy, PasswordPolicy};
+use super::policy::DefaultPolicy;
 use super::state::Unreadable;
 use super::time::DirectoryTime;
 use super::{active_directory, controller, directory_server_389, free_ipa, opendj, read};
@@ -187,8 +187,8 @@ pub fn questions(directory: &Directory, root: &Entry) -> Vec<(PolicyDiscoveryQue
                 PolicyDiscoveryQuery::Trusts,
                 below(&system, &class("trustedDomain"), &["trustDirection"], MAX_POLICIES),
             );
-            let counted = Filter::all([normal_user(), Filter::present(active_directory::FAILURE_COUNTER)]);
-            ask(PolicyDiscoveryQuery::Counter, below(bases, &counted, &[active_directory::FAILURE_COUNTER], 1));
+            let counted = Filter::all([normal_user(), Filter::present(controller::FAILURE_COUNTER)]);
+            ask(PolicyDiscoveryQuery::Counter, below(bases, &counted, &[controller::FAILURE_COUNTER], 1));
             ask(PolicyDiscoveryQuery::Role, Vec::from_iter(root.text(controller::NAME).map(controller::role_search)));
         }
         Kind::OpenDj => {
@@ -220,7 +220,8 @@ pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries:
                 Kind::DirectoryServer389 => {
                     policies.ignores_references =
                         directory_server_389::is_on(first, directory_server_389::LOCAL_POLICIES) == Some(false);
-                    directory.has_global_expiry = directory_server_389::is_on(first, directory_server_389::EXPIRY_SWITCH);
+                    directory.has_global_expiry =
+                        directory_server_389::is_on(first, directory_server_389::EXPIRY_SWITCH);
                     directory_server_389::global_policy(first)
                 }
                 Kind::OpenDj => opendj::policy::learn_configuration(policies, entries),
@@ -306,7 +307,7 @@ pub fn policies(directory: &Directory, root: &Entry) -> Vec<Search> {
     let filter = Filter::all(classes.iter().map(|class| Filter::equals("objectClass", class)));
     let mut bases = suffixes(root);
     bases.extend(directory.base_dns.iter().filter(|base| !suffixes(root).contains(base)).cloned());
-    below(&bases, &filter, read::policy_attributes(directory.kind), MAX_POLICIES)
+    below(&bases, &filter, &read::requested_policy_attributes(directory.kind), MAX_POLICIES)
 }
 
 /// Returns the searches for the grace limits of FreeIPA. They are no part of [`policies`]: they hold also where the lockout
@@ -345,26 +346,7 @@ pub fn default_policy_search(directory: &Directory) -> Option<Search> {
     }
 }
 
-/// Works out the default policy from those that were read. `reported` are the DNs that [`default_policy_search`] has found.
-pub fn resolve_default_policy(directory: &mut Directory, reported: &[String]) {
-    let policies = &mut directory.policies;
-    let candidates: Vec<Option<PasswordPolicy>> = match directory.kind {
-        Kind::OpenLdap if reported.is_empty() => policies.named.values().copied().collect(),
-        Kind::OpenLdap => reported.iter().map(|dn| policies.get(dn)).collect(),
-        Kind::FreeIpa if !policies.ignores_references => {
-            policies.named.iter().filter(|(dn, _)| free_ipa::is_global_policy(dn)).map(|(_, policy)| *policy).collect()
-        }
-        Kind::FreeIpa | Kind::DirectoryServer389 | Kind::ActiveDirectory | Kind::OpenDj => Vec::new(),
-    };
-    let candidates: Vec<PasswordPolicy> = candidates.into_iter().flatten().collect();
-    if let Some(first) = candidates.first() {
-        let agree = candidates.iter().all(|policy| policy == first);
-        policies.default_policy = if agree { DefaultPolicy::Read(*first) } else { DefaultPolicy::OneOfSeveral };
-    }
-    update_strictest_policy(directory);
-}
-
-/// Takes the policies into account that were read since [`resolve_default_policy`].
+/// Takes the policies into account that were read since [`super::default_policy::resolve`].
 pub fn update_strictest_policy(directory: &mut Directory) {
     directory.lockout = directory.policies.strictest();
 }
@@ -388,7 +370,7 @@ fn normal_user() -> Filter {
     Filter::equals("sAMAccountType", NORMAL_USER)
 }
 
-fn below(bases: &[String], filter: &Filter, attributes: &[&str], size_limit: u32) -> Vec<Search> {
+pub(super) fn below(bases: &[String], filter: &Filter, attributes: &[&str], size_limit: u32) -> Vec<Search> {
     let search = |base: &String| Search {
         base: base.clone(),
         scope: Scope::Subtree,
@@ -419,7 +401,7 @@ fn naming_contexts(root: &Entry) -> impl Iterator<Item = String> {
 }
 
 /// Returns `corp.example` for `DC=corp,DC=example`.
-fn dns_name(dn: &str) -> String {
+pub(super) fn dns_name(dn: &str) -> String {
     let labels = dn.split(',').filter_map(|part| part.split_once('=')).map(|(_, label)| label);
     labels.collect::<Vec<_>>().join(".")
 }
@@ -446,7 +428,7 @@ mod tests {
             let answers = answers.iter().filter(|(answered, _)| *answered == question);
             learn(&mut directory, question, &answers.map(|(_, answer)| entry(answer)).collect::<Vec<_>>(), ASKED);
         }
-        resolve_default_policy(&mut directory, &[]);
+        crate::account::default_policy::resolve(&mut directory, &[]);
         directory
     }
 

@@ -3,7 +3,7 @@
 use super::policy::AppliedPolicy;
 use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, Unreadable};
 use super::time::DirectoryTime;
-use super::visible_entry::VisibleEntry;
+use super::visible_entry::{self, VisibleEntry};
 
 /// Reads the change and the failures. The caller puts in the lock and the status, in which the two differ.
 pub(super) fn facts_of_open_account(
@@ -18,10 +18,7 @@ pub(super) fn facts_of_open_account(
         None if visible.hides("pwdChangedTime") => PasswordChange::Hidden,
         None => PasswordChange::Never,
     };
-    let failures = entry
-        .values("pwdFailureTime")
-        .iter()
-        .filter_map(|value| std::str::from_utf8(value).ok().and_then(DirectoryTime::from_generalized));
+    let failures = visible_entry::times(entry, "pwdFailureTime");
     let counting =
         failures.clone().filter(|failed| policy.enforced.limits().is_none_or(|enforced| enforced.counts(*failed, now)));
     let [listed, counting] =

@@ -1,9 +1,12 @@
 //! Turns the entry of an account into its state.
 
+use std::sync::Arc;
+
 use bindproxy_codec::search::{Entry, Filter, Search};
 use bindproxy_status::UnprotectedReason;
 
 use super::directory::Directory;
+use super::early_lockout::EarlyLockout;
 use super::kind::Kind;
 use super::lockout::AccountPolicy;
 use super::policy::{self, AppliedPolicy, PasswordPolicy, PolicyReference};
@@ -13,13 +16,7 @@ use super::state::{
 };
 use super::time::DirectoryTime;
 use super::visible_entry::{self, VisibleEntry};
-use super::{active_directory, directory_server_389, free_ipa, opendj, openldap};
-
-/// The state of an account, and the most serious thing that is hidden or unknown about it.
-pub struct Reading {
-    pub state: AccountState,
-    pub gap: Option<UnprotectedReason>,
-}
+use super::{active_directory, controller, directory_server_389, free_ipa, opendj, openldap};
 
 /// Returns the attributes to ask for. None of them is a password.
 pub fn attributes(kind: Kind) -> Vec<&'static str> {
@@ -88,7 +85,7 @@ pub fn watched(directory: &Directory) -> Vec<&'static str> {
 /// no filter can tell.
 pub fn fully_visible(filter: &Filter, directory: &Directory) -> Option<Filter> {
     let is_visible = |attribute: &&str| {
-        if directory.shown.contains(attribute) {
+        if may_be_present(attribute, directory) {
             visible_entry::searchable(attribute)
         } else {
             !Filter::present(attribute)
@@ -98,9 +95,26 @@ pub fn fully_visible(filter: &Filter, directory: &Directory) -> Option<Filter> {
     (!watched.is_empty()).then(|| Filter::all([filter.clone()].into_iter().chain(watched.iter().map(is_visible))))
 }
 
+/// Returns false if the entries that [`fully_visible`] matches store no value of `attribute`.
+///
+/// At a server that generates references, the one search for an ordinary account thus also shows that it stores none.
+pub fn may_be_present(attribute: &str, directory: &Directory) -> bool {
+    let is_generated = directory.policies.generates_references && attribute == reference(directory.kind);
+    directory.shown.contains(attribute) && !is_generated
+}
+
+/// Returns true if the policy of the account depends on whether its entry stores the reference.
+pub fn depends_on_origin_of_reference(entry: &Entry, directory: &Directory) -> bool {
+    let policies = &directory.policies;
+    let may_exempt = |dn| policies.get(dn).is_none_or(|policy| policy.lockout.policy().is_none());
+    directory.kind.may_hide_default_policy()
+        && policies.configured.is_some()
+        && entry.text(reference(directory.kind)).is_some_and(may_exempt)
+}
+
 /// Returns the attributes that belong into [`Directory::shown`] now.
 pub fn newly_shown_attributes(entry: &Entry, directory: &Directory) -> Vec<&'static str> {
-    let all = watched(directory).into_iter().chain([active_directory::FAILURE_COUNTER]);
+    let all = watched(directory).into_iter().chain([controller::FAILURE_COUNTER]);
     all.filter(|attribute| !directory.shown.contains(attribute) && !entry.values(attribute).is_empty()).collect()
 }
 
@@ -132,8 +146,22 @@ pub fn policy_attributes(kind: Kind) -> &'static [&'static str] {
     }
 }
 
+pub(super) fn requested_policy_attributes(kind: Kind) -> Vec<&'static str> {
+    let optional = kind.may_hide_default_policy().then_some("modifyTimestamp");
+    policy_attributes(kind).iter().copied().chain(optional).collect()
+}
+
 pub fn policy_search(dn: &str, kind: Kind) -> Search {
-    Search::of_entry(dn, policy_attributes(kind))
+    Search::of_entry(dn, &requested_policy_attributes(kind))
+}
+
+/// Notes the policy with this DN. `entry` is `None` if any of [`policy_attributes`] is hidden.
+pub fn add_policy(directory: &mut Directory, dn: &str, entry: Option<&Entry>) {
+    let read = entry.and_then(|entry| policy(entry, directory));
+    directory.policies.add(dn, read);
+    if let Some(entry) = entry.filter(|_| directory.kind.may_hide_default_policy()) {
+        openldap::note_policy(&mut directory.policies, entry);
+    }
 }
 
 /// Reads a policy in which nothing is hidden.
@@ -149,7 +177,8 @@ pub fn policy(entry: &Entry, directory: &Directory) -> Option<PasswordPolicy> {
 
 /// Reads the state of an account from an entry in which nothing is hidden. `now` is the directory's time.
 pub fn state(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Result<AccountState, Unreadable> {
-    reading(VisibleEntry { entry, hidden: &[] }, directory, now).map(|reading| reading.state)
+    let is_reference_generated = directory.policies.generates_references;
+    reading(VisibleEntry { entry, hidden: &[], is_reference_generated }, directory, now)
 }
 
 /// Returns the attribute without which nothing else in this entry can be trusted.
@@ -164,14 +193,21 @@ pub fn missing_essential(entry: &Entry, kind: Kind) -> Option<&'static str> {
 }
 
 /// Reads the state of an account as far as it can be seen.
-pub fn reading(visible: VisibleEntry<'_>, directory: &Directory, now: DirectoryTime) -> Result<Reading, Unreadable> {
+pub fn reading(
+    visible: VisibleEntry<'_>,
+    directory: &Directory,
+    now: DirectoryTime,
+) -> Result<AccountState, Unreadable> {
     if let Some(attribute) = missing_essential(visible.entry, directory.kind) {
         return Err(Unreadable::Hidden(attribute));
     }
     let is_exempt =
         directory.kind.has_system_accounts() && !visible.entry.has_value("objectClass", free_ipa::PRINCIPAL);
     let kind = if is_exempt { Kind::DirectoryServer389 } else { directory.kind };
-    let policy = if is_exempt { exempt(directory) } else { applied(visible, directory) };
+    let (policies, reference) = (&directory.policies, reference_in(visible, directory));
+    let policy = if is_exempt { exempt(directory) } else { policies.applied(reference, directory.lockout) };
+    let early_lockout =
+        kind.may_hide_default_policy().then(|| EarlyLockout::of(visible.entry, reference, policy, policies, now));
     let EntryFacts {
         id,
         change,
@@ -202,7 +238,7 @@ pub fn reading(visible: VisibleEntry<'_>, directory: &Directory, now: DirectoryT
     let gap = gaps.into_iter().find_map(|(gap, is_there)| is_there.then_some(gap));
     let is_unsure = status == AccountStatus::Usable && (failures.is_none() || lock == Lock::Hidden);
     let account = AccountId::of(id);
-    let state = AccountState {
+    Ok(AccountState {
         account,
         dn: visible.entry.dn.as_str().into(),
         password_version: PasswordVersion::of_version(account, change, key_version),
@@ -216,7 +252,7 @@ pub fn reading(visible: VisibleEntry<'_>, directory: &Directory, now: DirectoryT
         passes_through: directory.passes_through,
         lock,
         lock_end: match kind {
-            Kind::OpenLdap if lock.is_in_force() => openldap::lock_end(visible, policy, directory, now),
+            Kind::OpenLdap if lock.is_in_force() => openldap::lock_end(visible, reference, policy, directory, now),
             Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory | Kind::OpenDj => {
                 LockEnd::Known
             }
@@ -224,16 +260,18 @@ pub fn reading(visible: VisibleEntry<'_>, directory: &Directory, now: DirectoryT
         status: gap.filter(|_| is_unsure).map_or(status, |gap| AccountStatus::Unsure(UnknownStatus::Gap(gap))),
         expired_password,
         policy: policy.enforced,
+        gap: gap.filter(|_| !is_exempt && status != AccountStatus::Disabled),
+        early_lockout: early_lockout.flatten().map(Arc::new),
         directory: kind,
         server: None,
         read_at: now,
-    };
-    Ok(Reading { state, gap: gap.filter(|_| !is_exempt && status != AccountStatus::Disabled) })
+    })
 }
 
-fn applied(visible: VisibleEntry<'_>, directory: &Directory) -> AppliedPolicy {
+fn reference_in<'e>(visible: VisibleEntry<'e>, directory: &Directory) -> PolicyReference<'e> {
     let attribute = reference(directory.kind);
-    let reference = match visible.entry.text(attribute) {
+    match visible.entry.text(attribute) {
+        Some(dn) if visible.is_reference_generated => PolicyReference::Generated(dn),
         Some(dn) if is_default_policy(dn, directory.kind) => {
             directory.policies.get(dn).map_or(PolicyReference::Default, |_| PolicyReference::Named(dn))
         }
@@ -242,9 +280,9 @@ fn applied(visible: VisibleEntry<'_>, directory: &Directory) -> AppliedPolicy {
             Kind::OpenLdap => PolicyReference::OneOfListed,
             Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory | Kind::OpenDj => PolicyReference::Hidden,
         },
+        None if openldap::has_no_policy(visible.entry, directory) => PolicyReference::NoPolicy,
         None => PolicyReference::Default,
-    };
-    directory.policies.applied(reference, directory.lockout)
+    }
 }
 
 /// At some directories, an account also names the default policy, for which the written one stands.
@@ -396,8 +434,8 @@ mod tests {
                 ("badPasswordTime", &[&file_time(failed_ago)]),
                 ("msDS-User-Account-Control-Computed", &["0"]),
             ]);
-            let read = reading(VisibleEntry { entry: &entry, hidden: &[] }, &directory, at(NOW)).unwrap();
-            assert_eq!((read.state.failures, read.gap), (failures, Some(UnprotectedReason::ReadOnlyController)));
+            let read = state(&entry, &directory, at(NOW)).unwrap();
+            assert_eq!((read.failures, read.gap), (failures, Some(UnprotectedReason::ReadOnlyController)));
         }
     }
 

@@ -161,7 +161,7 @@ mod tests {
                 "the failures of one old password add up to the lockout threshold of 5;",
             ),
             (policy(9, 86_400), Some(DEFAULT), "ThresholdTooLow", "the failures of one old password add up"),
-            (Lockout::Never, Some(DEFAULT), "NoLockout", "the directory never locks an account"),
+            (Lockout::Never, Some(DEFAULT), "NoLockout", "no known lockout policy locks an account"),
         ] {
             let safety = of(lockout, ttls);
             assert_eq!(safety.reason(), reason, "{lockout:?} {ttls:?}");

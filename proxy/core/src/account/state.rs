@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bindproxy_status::UnprotectedReason;
 use thiserror::Error;
 
+use super::early_lockout::EarlyLockout;
 use super::kind::Kind;
 use super::lockout::AccountPolicy;
 use super::time::DirectoryTime;
@@ -74,6 +75,10 @@ pub struct AccountState {
     pub status: AccountStatus,
     pub expired_password: Option<ExpiredPassword>,
     pub policy: AccountPolicy,
+    /// The most serious thing that is hidden or unknown about the account.
+    pub gap: Option<UnprotectedReason>,
+    /// Set if the entry seems to have been locked sooner than `policy` allows.
+    pub early_lockout: Option<Arc<EarlyLockout>>,
     pub directory: Kind,
     /// The name that the server gives itself, where several behind one address may each have their own counter.
     pub server: Option<Arc<str>>,

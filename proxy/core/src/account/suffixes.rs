@@ -4,12 +4,26 @@ use bindproxy_codec::dn::Dn;
 use bindproxy_codec::search::{Entry, Search};
 
 use super::directory::Directory;
+use super::policy_discovery::dns_name;
 
 const HAS_SUBORDINATES: &str = "hasSubordinates";
 
 /// Returns true if `dn` is `base` or below it.
 pub fn is_within(dn: &str, base: &str) -> bool {
     Dn::parse(dn).zip(Dn::parse(base)).is_some_and(|(dn, base)| dn.is_within(&base))
+}
+
+pub fn is_in_bases(dn: &str, directory: &Directory) -> bool {
+    directory.base_dns.iter().any(|base| is_within(dn, base))
+}
+
+/// Returns true if `directory.baseDNs` leaves out a part of the directory that may hold accounts.
+pub(super) fn excludes_accounts(directory: &Directory) -> bool {
+    let is_domain = |context: &str| dns_name(context).eq_ignore_ascii_case(&directory.domain.dns);
+    let may_hold_accounts =
+        |context: &str| if directory.kind.takes_login_names() { is_domain(context) } else { !is_internal(context) };
+    let mut contexts = directory.naming_contexts.iter().filter(|context| may_hold_accounts(context));
+    directory.has_configured_bases && contexts.any(|context| !is_in_bases(context, directory))
 }
 
 /// Servers keep their logs and settings in naming contexts such as `cn=accesslog` and `cn=changelog`.

@@ -12,6 +12,8 @@ use super::time::DirectoryTime;
 pub struct VisibleEntry<'e> {
     pub entry: &'e Entry,
     pub hidden: &'e [&'static str],
+    /// True if the entry does not store the `pwdPolicySubentry` that the server has returned.
+    pub is_reference_generated: bool,
 }
 
 impl VisibleEntry<'_> {
@@ -26,6 +28,11 @@ impl VisibleEntry<'_> {
     pub(super) fn count(self, attribute: &str) -> Option<u32> {
         self.entry.text(attribute)?.parse().ok()
     }
+}
+
+pub(super) fn times<'e>(entry: &'e Entry, attribute: &str) -> impl Iterator<Item = DirectoryTime> + Clone + use<'e> {
+    let values = entry.values(attribute).iter();
+    values.filter_map(|value| std::str::from_utf8(value).ok().and_then(DirectoryTime::from_generalized))
 }
 
 /// Matches if the attribute may be searched, whether it has a value or not.

@@ -207,6 +207,8 @@ pub struct BindOutcome {
     pub invisible: Option<Sign>,
     /// True if a rejection that says nothing about the password concerns a real account, and not an invented name.
     pub is_uncached_rejection: bool,
+    /// True if the name is known to have logged in, now or earlier. Any client can have the entry of a contact read.
+    pub has_logged_in: bool,
 }
 
 impl BindOutcome {
@@ -222,6 +224,7 @@ impl BindOutcome {
             unprotected: None,
             invisible: None,
             is_uncached_rejection: false,
+            has_logged_in: false,
         }
     }
 }

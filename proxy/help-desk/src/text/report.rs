@@ -45,7 +45,8 @@ pub fn report(report: &Report) -> String {
 }
 
 fn shadow_summary(shadow: &ShadowReport) -> String {
-    let ShadowReport { listeners, since: _, failed, avoidable, right_passwords, excludes_soft_lockout, lockouts } = shadow;
+    let ShadowReport { listeners, since: _, failed, avoidable, right_passwords, excludes_soft_lockout, lockouts } =
+        shadow;
     let listeners: Vec<_> = listeners.iter().map(|name| safe(name)).collect();
     let mut text = format!("listener {}\n", listeners.join(", "));
     let [failed, avoidable, right] = [failed, avoidable, right_passwords].map(|count| number(*count));

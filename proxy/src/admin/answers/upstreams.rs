@@ -3,7 +3,7 @@
 use bindproxy_core::account::assessment::Survey;
 use bindproxy_core::account::invisible::InvisibleLogins;
 use bindproxy_help_desk::api::{EndpointReport, UpstreamReport};
-use bindproxy_status::{EndpointHealth, Safety, UpstreamHealth, UpstreamReason};
+use bindproxy_status::{EndpointHealth, Safety, UnprotectedReason, UpstreamHealth, UpstreamReason};
 use bindproxy_terminal::Escaped;
 
 use crate::admin::logins::Logins;
@@ -70,7 +70,19 @@ pub(super) fn notes(targets: &Targets) -> Vec<String> {
             )
         })
     };
-    targets.iter().filter_map(|target| note(target)).collect()
+    targets.iter().flat_map(|target| note(target).into_iter().chain(accounts_with_gaps(targets, target))).collect()
+}
+
+/// Names the accounts that have shown a gap. `/statusz` must not, because it needs no token.
+fn accounts_with_gaps(targets: &Targets, target: &Target) -> Vec<String> {
+    let directory = targets.reader.as_ref().and_then(|reader| reader.directory(&target.name));
+    let Some(directory) = directory.filter(|it| it.readable.is_ok()) else { return Vec::new() };
+    let is_of_server = |gap: UnprotectedReason| match gap {
+        UnprotectedReason::HiddenPolicy => !directory.policies.covers_default_policy(),
+        _ => gap == UnprotectedReason::ReadOnlyController,
+    };
+    let examples = directory.gap_examples.iter().filter(|(gap, _)| !is_of_server(**gap));
+    examples.map(|(gap, dn)| format!("{}: {}: {gap}", target.name, Escaped(dn.as_bytes()))).collect()
 }
 
 /// A server that is down has its own line.

@@ -22,7 +22,7 @@ use crate::cli::connectivity;
 use crate::config::{self, DirectoryLogin, Loaded};
 use crate::metrics::Metrics;
 use crate::upstream::connection::connect::Dialer;
-use crate::upstream::reader::{ReadError, is_patient};
+use crate::upstream::reader::{ReadError, Reader, is_patient};
 use crate::upstream::safety;
 use crate::upstream::server::permits::Permits;
 use crate::upstream::unpooled_reads::{self, InquiryError};
@@ -109,6 +109,15 @@ pub(super) async fn inspect(
 /// account would fail once at each server, and could lock that account.
 async fn survey(dialer: &Dialer, setup: &Setup) -> Result<Vec<Surveyed>, InitError> {
     let settings = trial_settings(setup)?;
+    let surveys = survey_each(dialer, setup, &settings).await?;
+    let has_new_evidence = |reader: &Reader| settings.targets.iter().any(|it| reader.has_new_evidence_for(&it.name));
+    if settings.targets.reader.as_deref().is_some_and(has_new_evidence) {
+        return survey_each(dialer, setup, &settings).await;
+    }
+    Ok(surveys)
+}
+
+async fn survey_each(dialer: &Dialer, setup: &Setup, settings: &Settings) -> Result<Vec<Surveyed>, InitError> {
     let mut surveys = Vec::new();
     for target in settings.targets.iter() {
         let (Some(reader), Some(permit)) = (&settings.targets.reader, Permits::new(1).try_take()) else {

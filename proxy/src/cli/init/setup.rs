@@ -191,7 +191,7 @@ fn kind_name(kind: Kind) -> &'static str {
 fn describe(lockout: Option<Lockout>) -> String {
     let policy = match lockout {
         None => return "unknown".to_owned(),
-        Some(Lockout::Never) => return "accounts are never locked".to_owned(),
+        Some(Lockout::Never) => return "no known policy locks accounts".to_owned(),
         Some(Lockout::After(policy)) => policy,
     };
     let failures = words::counted(u64::from(policy.max_failures), "failure");

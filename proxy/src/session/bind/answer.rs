@@ -17,6 +17,7 @@ pub(super) struct Answer {
     /// `None` for a success.
     pub(super) refused_at: Option<(Arc<Target>, Arc<Address>)>,
     pub(super) account: Account,
+    pub(super) has_policy_control: bool,
     /// The number of this bind among those of the worker. A client shares only connections that logged in no earlier
     /// than it did.
     pub(super) serial: Serial,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use bindproxy_core::account::invisible;
 use bindproxy_core::decision::account_lock::AccountLock;
 use bindproxy_core::decision::login_queue::AcceptedLogin;
 use bindproxy_core::decision::step::{
@@ -206,10 +207,16 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
     fn report_gaps(&self, outcome: &BindOutcome) {
         let Some((answer, _)) = &self.answer else { return };
         let name = self.exchange.request.name();
-        if let Some(sign) = outcome.invisible {
+        let gap = self.exchange.gap.filter(|_| outcome.has_logged_in);
+        if outcome.invisible.is_some() || gap.is_some() {
             self.exchange.session.worker.with_settings(|settings| {
-                if let Some(reader) = &settings.targets.reader {
-                    reader.note_invisible_login(&answer.upstream, name, sign);
+                let Some(reader) = &settings.targets.reader else { return };
+                if let Some(sign) = outcome.invisible {
+                    let login = invisible::Login { name, sign, has_policy_control: answer.has_policy_control };
+                    reader.note_invisible_login(&answer.upstream, login);
+                }
+                if let Some(gap) = gap {
+                    reader.note_gap(&answer.upstream, name, gap);
                 }
             });
         }

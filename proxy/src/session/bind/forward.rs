@@ -70,7 +70,9 @@ impl BindExchange<'_> {
                     && (adds || bind.asks_for_password_policy())
                     && attached.address().health().may_be_partial_copy();
                 let message = stripped.unwrap_or(message);
-                let answer = Answer { message, verdict, upstream, refused_at, account: Account::Assumed, serial };
+                let has_policy_control = verdict.as_ref().is_some_and(Verdict::has_password_policy_control);
+                let account = Account::Assumed;
+                let answer = Answer { message, verdict, upstream, refused_at, account, has_policy_control, serial };
                 if canary.is_some() || may_lack_account {
                     return Box::pin(self.examine(answer, canary)).await;
                 }

@@ -17,9 +17,11 @@ mod simple;
 
 use std::sync::Arc;
 
+use bindproxy_core::account::lockout_witnesses::BeforeRejection;
 use bindproxy_core::decision::step::RefusalReason;
 use bindproxy_core::stats::Failed;
 use bindproxy_core::store::Verdict;
+use bindproxy_status::UnprotectedReason;
 use rand::RngExt;
 
 use self::answer::Answer;
@@ -47,6 +49,10 @@ pub(super) struct BindExchange<'a> {
     needs_new_connection: bool,
     /// The server at which the last read has found the account.
     account_found_at: Option<Arc<str>>,
+    /// What the last read has shown about the account's failures.
+    last_read: Option<BeforeRejection>,
+    /// What the last read has found hidden in the account's entry.
+    gap: Option<UnprotectedReason>,
     /// Set if the bind gets no response, so that the client must be disconnected.
     unanswered: Option<Unanswered>,
 }
@@ -59,6 +65,8 @@ impl<'a> BindExchange<'a> {
             pinned_account: None,
             needs_new_connection: false,
             account_found_at: None,
+            last_read: None,
+            gap: None,
             unanswered: None,
         }
     }

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::{ClockSample, Lockout};
+use bindproxy_core::account::lockout_witnesses::BeforeRejection;
+use bindproxy_core::account::{AccountState, ClockSample, Lockout};
 use bindproxy_core::decision::ask_owner::RETRY_PAUSE;
 use bindproxy_core::decision::{Found, Read};
 use bindproxy_core::store::record::ServerTags;
@@ -67,6 +68,7 @@ impl BindExchange<'_> {
                     continue;
                 }
             };
+            self.note_read(&reader, &server, read.as_ref(), refused_at.is_some());
             let tags = ServerTags::of_read(&server, read.as_ref().ok());
             let found = match read.inspect_err(|error| tracing::debug!(%error, "cannot read the state of an account")) {
                 Ok(state) => Found::Account(state),
@@ -84,6 +86,24 @@ impl BindExchange<'_> {
             let directory = reader.directory(&server);
             let (kind, lockout) = (directory.as_ref().map(|it| it.kind), directory.and_then(|it| it.lockout));
             return Ok(Read { found, server: tags, kind, lockout: lockout.or(configured) });
+        }
+    }
+
+    /// Keeps what a read says about the protection of the account, and compares it with the read before a rejection.
+    fn note_read(
+        &mut self,
+        reader: &Reader,
+        server: &Arc<str>,
+        read: Result<&AccountState, &ReadError>,
+        was_rejected: bool,
+    ) {
+        self.gap = read.map_or_else(ReadError::gap, |state| state.gap);
+        let Ok(state) = read else { return };
+        let before = self.last_read.replace(BeforeRejection::of(state));
+        let is_comparable = was_rejected && self.account_found_at.as_ref() == Some(server);
+        reader.note_lockout(server, state, before.filter(|_| is_comparable));
+        if state.gap.is_some() && !reader.is_in_bases(server, &state.dn) {
+            self.gap = None;
         }
     }
 

@@ -36,6 +36,7 @@ pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLoc
             None
             | Some(
                 UnprotectedReason::HiddenPolicy
+                | UnprotectedReason::EarlyLockout
                 | UnprotectedReason::ReadOnlyController
                 | UnprotectedReason::MaskedPolicy,
             ),
@@ -137,6 +138,10 @@ fn remarks_on_policies(directory: &Directory, reader: &Grantee, soft_lockout: Op
         && directory.policies.covers_default_policy()
     {
         remarks.push(format!("{gap}; {}", grant::policy_advice(directory.kind, reader, false)));
+    }
+    if let Some(policy) = directory.policy().filter(|_| directory.gaps.contains(&UnprotectedReason::EarlyLockout)) {
+        let gap = UnprotectedReason::EarlyLockout;
+        remarks.push(format!("{gap}; the lowest assumed threshold is now {}", policy.max_failures));
     }
     let Some((settings, strictest)) = soft_lockout.zip(directory.policy()) else { return remarks };
     let (threshold, reserve) = (strictest.max_failures, strictest.reserve(settings.reserve));

@@ -1,7 +1,7 @@
 //! The reasons for which an account cannot be read.
 
 use bindproxy_core::account::Unreadable;
-use bindproxy_status::{Access, AccessReason};
+use bindproxy_status::{Access, AccessReason, UnprotectedReason};
 use thiserror::Error;
 
 use super::refusal::Refusal;
@@ -66,6 +66,11 @@ impl ReadError {
             | Self::Lightweight
             | Self::AnonymousRefused => false,
         }
+    }
+
+    /// Returns the gap if the account has an entry that cannot be read.
+    pub fn gap(&self) -> Option<UnprotectedReason> {
+        matches!(self, Self::NoRights { cause: Unreadable::Hidden(_), .. }).then_some(UnprotectedReason::Unreadable)
     }
 
     /// Returns the reason for readers without a token. It contains no names, and is the same for every attempt.

@@ -3,14 +3,12 @@
 use std::sync::Arc;
 
 use bindproxy_core::account::lookup::{self, Lookup};
-use bindproxy_core::account::read::{self, Reading};
 use bindproxy_core::account::visible_entry::{self, VisibleEntry};
-use bindproxy_core::account::{Directory, DirectoryTime, Unreadable};
+use bindproxy_core::account::{AccountState, Directory, DirectoryTime, Unreadable, read, suffixes};
 use bindproxy_core::time::ProcessTick;
 
 use super::{Answer, ReadError, Reader, access};
 use crate::codec::code;
-use crate::codec::dn::Dn;
 use crate::codec::search::{Entry, Search};
 use crate::upstream::connection::UpstreamConnection;
 
@@ -30,6 +28,18 @@ pub(super) struct Inquiry<'a> {
 pub(super) struct Account {
     pub(super) entry: Entry,
     pub(super) hidden: Vec<&'static str>,
+    /// True if the search has shown that the entry stores no reference to a policy.
+    pub(super) stores_no_reference: bool,
+}
+
+impl Account {
+    /// `entry` has matched [`read::fully_visible`] for this `directory`, or no filter can tell.
+    pub(super) fn fully_visible(entry: Entry, directory: &Directory) -> Self {
+        let kind = directory.kind;
+        let stores_no_reference =
+            kind.may_hide_default_policy() && !read::may_be_present(read::reference(kind), directory);
+        Self { entry, hidden: Vec::new(), stores_no_reference }
+    }
 }
 
 impl Inquiry<'_> {
@@ -53,7 +63,7 @@ impl Inquiry<'_> {
                     found.extend(entries);
                 }
                 let entry = name.owner_among_matches(&found).ok_or(ReadError::NotFound)?.clone();
-                Ok(Account { entry, hidden: Vec::new() })
+                Ok(Account::fully_visible(entry, &self.directory))
             }
         }
     }
@@ -72,7 +82,7 @@ impl Inquiry<'_> {
         match (answer.code, answer.entries.pop()) {
             (_, Some(entry)) if read::is_policy(&entry) => Err(ReadError::NotFound),
             (_, Some(entry)) if may_hide_attributes => self.examine(entry).await,
-            (_, Some(entry)) => Ok(Account { entry, hidden: Vec::new() }),
+            (_, Some(entry)) => Ok(Account::fully_visible(entry, &self.directory)),
             (code::INSUFFICIENT_ACCESS_RIGHTS, None) => Err(self.no_rights(Unreadable::NoEntry)),
             // Directories deny that an entry exists if it may not be read.
             (code::SUCCESS | code::NO_SUCH_OBJECT | code::OPERATIONS_ERROR, None) if is_closed => {
@@ -96,7 +106,7 @@ impl Inquiry<'_> {
                 }
             }
         }
-        Ok(Account { entry, hidden })
+        Ok(Account { entry, hidden, stores_no_reference: false })
     }
 
     /// Returns true if the entry really has none of `attributes`.
@@ -110,21 +120,23 @@ impl Inquiry<'_> {
     }
 
     /// Returns the state of an account under its own policy. `now` is a time before its entry was read.
-    pub(super) async fn reading(&mut self, account: &Account, now: DirectoryTime) -> Result<Reading, ReadError> {
-        let Account { entry, hidden } = account;
+    pub(super) async fn reading(&mut self, account: &Account, now: DirectoryTime) -> Result<AccountState, ReadError> {
+        let Account { entry, hidden, stores_no_reference } = account;
         self.note_shown(entry);
         if let Some(dn) = read::unread_policy_dn(entry, &self.directory) {
             self.fetch_policy(dn).await?;
         }
-        let visible = VisibleEntry { entry, hidden };
+        let is_reference_generated = match entry.text(read::reference(self.directory.kind)) {
+            Some(dn) if *stores_no_reference => self.note_generated(dn).await.map(|()| true)?,
+            _ => read::depends_on_origin_of_reference(entry, &self.directory) && self.probe_reference(entry).await?,
+        };
+        let visible = VisibleEntry { entry, hidden, is_reference_generated };
         if let Some(search) = self.directory.grace_limits.search(visible, now) {
             self.fetch_grace_limits(search).await?;
         }
         read::reading(visible, &self.directory, now).map_err(|cause| {
             // An account in the server's own configuration has no ID.
-            let is_within =
-                |base: &String| Dn::parse(&entry.dn).zip(Dn::parse(base)).is_some_and(|(dn, base)| dn.is_within(&base));
-            if self.directory.base_dns.iter().any(is_within) { self.no_rights(cause) } else { ReadError::NotFound }
+            if suffixes::is_in_bases(&entry.dn, &self.directory) { self.no_rights(cause) } else { ReadError::NotFound }
         })
     }
 
@@ -149,23 +161,30 @@ impl Inquiry<'_> {
 
     /// An attribute that a policy leaves out has a default, so a hidden one makes the whole policy unknown.
     pub(super) async fn add_policy(&mut self, dn: &str, entry: Option<&Entry>) -> Result<(), ReadError> {
-        let (kind, mut policy) = (self.directory.kind, None);
+        let (kind, mut readable) = (self.directory.kind, None);
         if let Some(entry) = entry {
             let missing = visible_entry::missing(entry, read::policy_attributes(kind));
             if !kind.can_prove_absence() || self.lacks(entry, &missing).await? {
-                policy = read::policy(entry, &self.directory);
+                readable = Some(entry);
             }
         }
-        Arc::make_mut(&mut self.directory).policies.add(dn, policy);
+        read::add_policy(Arc::make_mut(&mut self.directory), dn, readable);
         Ok(())
     }
 
     /// Returns what a search finds. A server that is in trouble must not look like one that hides something.
     pub(super) async fn entries(&mut self, search: Search) -> Result<Vec<Entry>, ReadError> {
-        let Answer { code, entries } = self.search(search).await?;
-        match code {
-            code::BUSY | code::UNAVAILABLE | code::OTHER if entries.is_empty() => Err(ReadError::Failed(code)),
-            _ => Ok(entries),
+        Ok(self.answer(search).await?.entries)
+    }
+
+    /// Like [`Self::entries`], with the result code.
+    pub(super) async fn answer(&mut self, search: Search) -> Result<Answer, ReadError> {
+        let answer = self.search(search).await?;
+        match answer.code {
+            code::BUSY | code::UNAVAILABLE | code::OTHER if answer.entries.is_empty() => {
+                Err(ReadError::Failed(answer.code))
+            }
+            _ => Ok(answer),
         }
     }
 

@@ -4,13 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::account::{
-    AccountStatus, DirectoryTime, Kind, Unreadable, local_policies, own_expiry, policy_discovery, read, suffixes,
+    AccountStatus, DirectoryTime, Kind, Unreadable, default_policy, local_policies, own_expiry, policy_discovery, read,
+    suffixes,
 };
 use bindproxy_status::UnprotectedReason;
 
 use super::inquiry::{Account, Inquiry};
+use super::search::SIZE_LIMIT_EXCEEDED;
 use super::to_recheck::Finding;
-use super::{MIN_TIME_LIMIT_SECONDS, ReadError};
+use super::{Answer, MIN_TIME_LIMIT_SECONDS, ReadError, SearchLimit};
 use crate::codec::dn::Dn;
 use crate::codec::name::FoldedName;
 use crate::codec::search::{Entry, Search};
@@ -35,6 +37,9 @@ impl Inquiry<'_> {
             let answered_at = DirectoryTime::of_unix(self.reader.clock.since_1970());
             policy_discovery::learn(Arc::make_mut(&mut self.directory), question, &entries, answered_at);
         }
+        if self.reader.shows_counter_elsewhere(&self.connection.target.name, &self.directory) {
+            Arc::make_mut(&mut self.directory).domain.is_counter_shown_elsewhere = true;
+        }
         self.read_policies(root).await?;
         let sample = if depth == Depth::Full { policy_discovery::SAMPLE } else { 3 };
         let mut without_accounts = Vec::new();
@@ -48,8 +53,13 @@ impl Inquiry<'_> {
         if depth == Depth::Full {
             self.judge_bases(without_accounts).await?;
             self.read_own_expiry().await?;
-            self.follow_references().await?;
+            let named = self.follow_references().await?;
+            default_policy::report_if_hidden(Arc::make_mut(&mut self.directory), &named);
             self.find_masked_policies().await?;
+            self.search_early_lockouts().await?;
+        }
+        self.apply_early_lockouts().await?;
+        if depth == Depth::Full {
             self.search_invisible_names().await;
         }
         policy_discovery::update_strictest_policy(Arc::make_mut(&mut self.directory));
@@ -57,7 +67,7 @@ impl Inquiry<'_> {
     }
 
     /// Returns true if an optional search cannot make the survey time out.
-    fn has_time_to_spare(&self) -> bool {
+    pub(super) fn has_time_to_spare(&self) -> bool {
         self.reader.left(self.deadline) >= TIME_FOR_A_SCAN
     }
 
@@ -117,7 +127,11 @@ impl Inquiry<'_> {
 
     async fn read_policies(&mut self, root: &Entry) -> Result<(), ReadError> {
         for search in policy_discovery::policies(&self.directory, root) {
-            for entry in self.entries(search).await? {
+            let Answer { code, entries } = self.answer(search).await?;
+            if code == SIZE_LIMIT_EXCEEDED || SearchLimit::of(code, self.directory.kind).is_some() {
+                Arc::make_mut(&mut self.directory).policies.is_list_truncated = true;
+            }
+            for entry in entries {
                 if !self.directory.policies.has(&entry.dn) {
                     self.add_policy(&entry.dn, Some(&entry)).await?;
                 }
@@ -131,11 +145,11 @@ impl Inquiry<'_> {
             told = values(&self.entries(search).await?);
             self.fetch_policies(&told).await?;
         }
-        policy_discovery::resolve_default_policy(Arc::make_mut(&mut self.directory), &told);
+        default_policy::resolve(Arc::make_mut(&mut self.directory), &told);
         Ok(())
     }
 
-    async fn fetch_policies(&mut self, dns: &[String]) -> Result<(), ReadError> {
+    pub(super) async fn fetch_policies(&mut self, dns: &[String]) -> Result<(), ReadError> {
         for dn in dns {
             if !self.directory.policies.has(dn) {
                 self.fetch_policy(dn).await?;
@@ -144,7 +158,9 @@ impl Inquiry<'_> {
         Ok(())
     }
 
-    async fn follow_references(&mut self) -> Result<(), ReadError> {
+    /// Reads the policies that entries name, and returns their DNs.
+    async fn follow_references(&mut self) -> Result<Vec<String>, ReadError> {
+        let mut named = Vec::new();
         let seconds = match self.directory.kind {
             Kind::ActiveDirectory => MIN_TIME_LIMIT_SECONDS,
             Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::OpenDj => 1,
@@ -163,8 +179,9 @@ impl Inquiry<'_> {
             if !dns.iter().all(|dn| self.directory.policies.covers(dn)) {
                 Arc::make_mut(&mut self.directory).gaps.insert(UnprotectedReason::HiddenPolicy);
             }
+            named.extend(dns);
         }
-        Ok(())
+        Ok(named)
     }
 
     /// Returns false if the sample suggests that the accounts below its base are hidden.
@@ -177,6 +194,7 @@ impl Inquiry<'_> {
         let own = FoldedName::new(self.reader.name().as_bytes());
         sample.retain(|it| !read::is_policy(it) && FoldedName::new(it.dn.as_bytes()).as_bytes() != own.as_bytes());
         sample.iter().for_each(|entry| self.note_shown(entry));
+        self.probe_references(&search, &sample).await?;
         let is_disabled = |entry: &Entry| {
             read::state(entry, &self.directory, now).is_ok_and(|it| it.status == AccountStatus::Disabled)
         };
@@ -198,7 +216,8 @@ impl Inquiry<'_> {
         };
         let (plain, doubtful): (Vec<_>, Vec<_>) =
             sample.into_iter().partition(|entry| in_sight.iter().any(|other| other.dn == entry.dn));
-        let mut accounts: Vec<_> = plain.into_iter().map(|entry| Account { entry, hidden: Vec::new() }).collect();
+        let mut accounts: Vec<_> =
+            plain.into_iter().map(|entry| Account::fully_visible(entry, &self.directory)).collect();
         for entry in doubtful.into_iter().take(MAX_EXAMINED_ACCOUNTS) {
             accounts.push(self.examine(entry).await?);
         }
@@ -213,10 +232,13 @@ impl Inquiry<'_> {
         for (finding, dn) in to_recheck.of(&server) {
             let now = self.reader.time_of(&self.connection.target.name, &self.directory);
             let holds = match self.find(dn.as_bytes()).await {
-                Ok(account) => {
-                    let gap = self.judge(&account, now).await?;
-                    finding == Finding::StricterPolicy || gap.map(Finding::Gap) == Some(finding)
-                }
+                Ok(account) if !suffixes::is_in_bases(&account.entry.dn, &self.directory) => false,
+                // The read adds the account's policy to the others.
+                Ok(account) if finding == Finding::StricterPolicy => match self.reading(&account, now).await {
+                    Err(error) if error.is_temporary() => return Err(error),
+                    read => read.is_ok(),
+                },
+                Ok(account) => self.judge(&account, now).await?.map(Finding::Gap) == Some(finding),
                 Err(error) if error.is_temporary() => return Err(error),
                 Err(_) => false,
             };
@@ -230,14 +252,19 @@ impl Inquiry<'_> {
     /// Notes what can be read of an account, and returns what cannot.
     async fn judge(&mut self, account: &Account, now: DirectoryTime) -> Result<Option<UnprotectedReason>, ReadError> {
         let (readable, gap) = match self.reading(account, now).await {
-            Ok(reading) => (Ok(()), reading.gap),
+            Ok(state) => {
+                self.note_lockout(&state);
+                (Ok(()), state.gap)
+            }
             Err(ReadError::NoRights { cause, advice: _ }) => (Err(cause), Some(UnprotectedReason::Unreadable)),
             Err(ReadError::NotFound) => return Ok(None),
             Err(error) => return Err(error),
         };
         let directory = Arc::make_mut(&mut self.directory);
         directory.readable = directory.readable.or(readable);
-        directory.gaps.extend(gap);
+        if let Some(gap) = gap {
+            directory.note_gap(gap, &account.entry.dn);
+        }
         directory.hides_policy_references |= account.hidden.contains(&read::reference(directory.kind));
         Ok(gap)
     }

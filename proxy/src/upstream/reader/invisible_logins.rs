@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bindproxy_core::account::invisible::{InvisibleLogins, Sign};
+use bindproxy_core::account::invisible::{InvisibleLogins, Login};
 
 use super::inquiry::Inquiry;
 use super::{ReadError, Reader};
@@ -10,11 +10,11 @@ use crate::codec::dn::Dn;
 use crate::codec::search::Search;
 
 impl Reader {
-    pub fn note_invisible_login(&self, server: &Arc<str>, name: &[u8], sign: Sign) {
+    pub fn note_invisible_login(&self, server: &Arc<str>, login: Login<'_>) {
         // If no account can be read, the survey reports that already.
         let Some(directory) = self.directory(server).filter(|it| it.readable.is_ok()) else { return };
         let now = self.clock.now();
-        if self.invisible.lock().entry(server.clone()).or_default().note_login(name, sign, &directory, now) {
+        if self.invisible.lock().entry(server.clone()).or_default().note_login(login, &directory, now) {
             self.to_recheck.survey_request.notify_one();
         }
     }
@@ -22,6 +22,7 @@ impl Reader {
     /// Returns true if the next survey of this server should come early.
     pub fn awaits_confirmation(&self, server: &str) -> bool {
         self.invisible_logins(server, |it| it.is_pending(self.clock.now()))
+            || self.early_lockouts.lock().is_pending(server)
     }
 
     /// Asks a question about the invisible names at one server. They mean nothing while no account can be read there.

@@ -9,7 +9,9 @@ mod attempts;
 mod clocks;
 mod controllers;
 pub(crate) mod coordinator;
+mod early_lockouts;
 mod error;
+mod generated_references;
 mod inquiry;
 mod inspection;
 mod invisible_logins;
@@ -21,7 +23,7 @@ pub(crate) mod search;
 mod search_limit;
 mod server_change;
 mod server_set;
-mod surveys;
+pub(super) mod surveys;
 mod to_recheck;
 
 use std::collections::HashMap;
@@ -31,12 +33,12 @@ use std::time::Duration;
 
 use bindproxy_core::account::grant::Grantee;
 use bindproxy_core::account::invisible::InvisibleLogins;
+use bindproxy_core::account::lockout_witnesses::EarlyLockouts;
 use bindproxy_core::account::people::People;
 use bindproxy_core::account::policy_discovery::Configured;
 use bindproxy_core::account::{AccountState, ClockLead, Directory, Lockout, lookup};
 use bindproxy_core::time::ProcessTick;
 use bindproxy_process::environment;
-use bindproxy_status::UnprotectedReason;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -101,6 +103,8 @@ pub struct Reader {
     to_recheck: Arc<AccountsToRecheck>,
     /// By name of the server. A reload keeps them.
     invisible: Arc<Mutex<HashMap<Arc<str>, InvisibleLogins>>>,
+    /// A reload keeps them.
+    early_lockouts: Arc<Mutex<EarlyLockouts>>,
     /// By name of the server, for those that do not tell their time. A reload keeps them.
     measured_clocks: Arc<Mutex<HashMap<Arc<str>, ClockLead>>>,
     /// When an account last had too many logins in flight.
@@ -167,6 +171,7 @@ impl Reader {
             roles: Mutex::default(),
             to_recheck: previous.map(|previous| previous.to_recheck.clone()).unwrap_or_default(),
             invisible: previous.map(|previous| previous.invisible.clone()).unwrap_or_default(),
+            early_lockouts: previous.map(|previous| previous.early_lockouts.clone()).unwrap_or_default(),
             measured_clocks: previous.map(|previous| previous.measured_clocks.clone()).unwrap_or_default(),
             too_many_logins_at: Mutex::default(),
             surveying: Semaphore::new(1),
@@ -232,19 +237,14 @@ impl Reader {
         {
             *known = inquiry.directory;
         }
-        let gap = match &reading {
-            Ok(reading) => reading.gap,
-            Err(error) => matches!(error, ReadError::NoRights { .. }).then_some(UnprotectedReason::Unreadable),
-        };
-        if let Some(gap) = gap.filter(|gap| !directory.gaps.contains(gap)) {
-            self.to_recheck.note(&server, Finding::Gap(gap), &account.entry.dn);
-        }
-        let mut state = AccountState { server: controller, ..reading?.state };
+        let mut state = AccountState { server: controller, ..reading? };
         if is_clock_known {
             state.doubtful_failures = 0;
         }
         let surveyed = directory.lockout.unwrap_or(Lockout::Never);
-        if state.policy.limits().is_some_and(|own| Lockout::After(own).locks_before(surveyed)) {
+        if state.policy.limits().is_some_and(|own| Lockout::After(own).locks_before(surveyed))
+            && self.is_in_bases(&server, &state.dn)
+        {
             self.to_recheck.note(&server, Finding::StricterPolicy, &state.dn);
         }
         Ok(state)

@@ -10,7 +10,7 @@ use crate::codec::code;
 use crate::codec::search::{Entry, Search};
 use crate::upstream::connection::UpstreamConnection;
 
-const SIZE_LIMIT_EXCEEDED: u32 = 4;
+pub(super) const SIZE_LIMIT_EXCEEDED: u32 = 4;
 const INVALID_DN: u32 = 34;
 /// A server that has answered the login is alive, and may take longer for the searches: parts of names are rarely indexed.
 const SEARCH_TIME_FACTOR: u32 = 3;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bindproxy_core::account::{Directory, DirectoryTime, Kind, grant, policy_discovery};
 use bindproxy_core::time::ProcessTick;
 use bindproxy_status::{Access, READER};
+use tokio::sync::oneshot;
 
 use super::inquiry::Inquiry;
 use super::inspection::Depth;
@@ -31,6 +32,9 @@ pub(super) enum Survey {
     },
 }
 
+/// The right to log in for a survey. Dropping it passes it on.
+pub(in crate::upstream) type Turn = oneshot::Sender<()>;
+
 /// A failed survey is repeated after this time.
 const SURVEY_RETRY_DELAY: Duration = Duration::from_secs(10);
 
@@ -43,6 +47,7 @@ impl Reader {
         if let Some(login) = &self.login {
             login.attempts.lock().retain_servers(&is_kept);
         }
+        self.early_lockouts.lock().retain_servers(&is_kept);
         self.to_recheck.retain_servers(is_kept);
     }
 
@@ -57,6 +62,18 @@ impl Reader {
             Survey::Known(directory) => Some(directory.kind),
             Survey::Failed { .. } => None,
         })
+    }
+
+    /// Returns true if another domain controller has shown the failure count that `directory` lacks.
+    pub(super) fn shows_counter_elsewhere(&self, server: &str, directory: &Directory) -> bool {
+        self.surveys.lock().iter().any(|(name, survey)| {
+            **name != *server && matches!(survey, Survey::Known(other) if directory.learns_counter_from(other))
+        })
+    }
+
+    /// Returns true if the survey of this server should be repeated, because that of another has since shown more.
+    pub fn has_new_evidence_for(&self, server: &str) -> bool {
+        self.directory(server).is_some_and(|directory| self.shows_counter_elsewhere(server, &directory))
     }
 
     /// Waits until a read has shown something that the next survey should look at.
@@ -108,7 +125,33 @@ impl Reader {
         connection: &mut UpstreamConnection,
         limit: Duration,
     ) -> Result<Arc<Directory>, ReadError> {
-        self.survey_within(connection, Depth::Full, self.budget(limit)).await
+        self.survey_within(connection, Depth::Full, self.budget(limit), None).await
+    }
+
+    /// Like [`Self::survey`], and drops `turn` as soon as the next server's survey may begin.
+    pub(in crate::upstream) async fn survey_in_turn(
+        &self,
+        connection: &mut UpstreamConnection,
+        limit: Duration,
+        turn: Turn,
+    ) -> Result<Arc<Directory>, ReadError> {
+        self.survey_within(connection, Depth::Full, self.budget(limit), Some(turn)).await
+    }
+
+    /// Waits until the server answers a search that needs no login. If it is silent, that counts as a failed survey.
+    pub(in crate::upstream) async fn await_response(
+        &self,
+        connection: &mut UpstreamConnection,
+        limit: Duration,
+    ) -> Result<(), ReadError> {
+        let budget = self.budget(limit);
+        match self.search(connection, Search::of_entry("", &["1.1"]), budget.deadline).await {
+            Err(error @ ReadError::Exchange(ExchangeError::Timeout(_))) => {
+                let silence = Err(ReadError::TakesNoBinds(Box::new(error)));
+                self.keep_survey(&connection.target.name, silence, Depth::Full, budget).map(drop)
+            }
+            answer => answer.map(drop),
+        }
     }
 
     /// Lets one session ask while the others wait for its answer.
@@ -131,7 +174,7 @@ impl Reader {
             {
                 Err(if is_unknown_kind { ReadError::UnknownDirectory } else { ReadError::NotSurveyed })
             }
-            Some(Survey::Failed { .. }) | None => self.survey_within(connection, Depth::Brief, budget).await,
+            Some(Survey::Failed { .. }) | None => self.survey_within(connection, Depth::Brief, budget, None).await,
         }
     }
 
@@ -140,8 +183,19 @@ impl Reader {
         connection: &mut UpstreamConnection,
         depth: Depth,
         budget: TimeBudget,
+        mut turn: Option<Turn>,
     ) -> Result<Arc<Directory>, ReadError> {
-        let asked = self.ask_about_itself(connection, depth, budget.deadline).await.map(Arc::new);
+        let asked = self.ask_about_itself(connection, depth, budget.deadline, &mut turn).await.map(Arc::new);
+        self.keep_survey(&connection.target.name, asked, depth, budget)
+    }
+
+    fn keep_survey(
+        &self,
+        server: &Arc<str>,
+        asked: Result<Arc<Directory>, ReadError>,
+        depth: Depth,
+        budget: TimeBudget,
+    ) -> Result<Arc<Directory>, ReadError> {
         if let (Ok(directory), Some(login)) = (&asked, &self.login) {
             login.note_policy(directory);
         }
@@ -152,7 +206,7 @@ impl Reader {
                 // A login just after the start gives its survey half a second. If that is too short, the accounts are
                 // not unreadable: the full survey, which is under way, decides that.
                 access: if depth == Depth::Brief && error.is_temporary() {
-                    self.public_access(&connection.target.name)
+                    self.public_access(server)
                 } else {
                     Some(error.access())
                 },
@@ -164,10 +218,10 @@ impl Reader {
         };
         let mut surveys = self.surveys.lock();
         // A full survey may have ended meanwhile, and it knows more.
-        if let (Depth::Brief, Some(Survey::Known(directory))) = (depth, surveys.get(&connection.target.name)) {
+        if let (Depth::Brief, Some(Survey::Known(directory))) = (depth, surveys.get(server)) {
             return Ok(directory.clone());
         }
-        surveys.insert(connection.target.name.clone(), survey);
+        surveys.insert(server.clone(), survey);
         asked
     }
 
@@ -176,11 +230,14 @@ impl Reader {
         connection: &mut UpstreamConnection,
         depth: Depth,
         deadline: ProcessTick,
+        turn: &mut Option<Turn>,
     ) -> Result<Directory, ReadError> {
         self.log_in(connection, deadline).await.map_err(|error| match error {
             ReadError::Failed(_) | ReadError::Exchange(_) => ReadError::TakesNoBinds(Box::new(error)),
             other => other,
         })?;
+        // What a rejection of the next login means depends on the kind of directory.
+        turn.take_if(|_| self.kind_of_any_server().is_some());
         let answer = self.search(connection, Search::of_entry("", policy_discovery::ROOT), deadline).await?;
         let answered_at = DirectoryTime::of_unix(self.clock.since_1970());
         let root = answer.entries.first().ok_or(match answer.code {

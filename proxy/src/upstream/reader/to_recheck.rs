@@ -1,14 +1,18 @@
 //! The accounts that have shown what the survey's sample did not.
 //!
 //! The client chooses which account is read, so a read changes nothing that is said about a server. It only names the
-//! account to the survey, which reads it again for itself.
+//! account to the survey, which reads it again for itself. An entry counts only within the base DNs, and for a gap only
+//! after a login. Otherwise, any client could raise the alarm with the DN of a contact.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use bindproxy_core::account::suffixes;
 use bindproxy_status::UnprotectedReason;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+
+use super::Reader;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Finding {
@@ -19,10 +23,23 @@ pub(super) enum Finding {
 
 #[derive(Default)]
 pub(super) struct AccountsToRecheck {
-    /// By name of the server, the DN of one account for each finding.
+    /// By name of the server, a bind name of one account for each finding.
     known: Mutex<HashMap<Arc<str>, BTreeMap<Finding, String>>>,
     /// Asks for a survey.
     pub(super) survey_request: Notify,
+}
+
+impl Reader {
+    /// Notes what a read has found hidden in an account that has logged in.
+    pub fn note_gap(&self, server: &Arc<str>, name: &[u8], gap: UnprotectedReason) {
+        if self.directory(server).is_some_and(|directory| !directory.gaps.contains(&gap)) {
+            self.to_recheck.note(server, Finding::Gap(gap), &String::from_utf8_lossy(name));
+        }
+    }
+
+    pub fn is_in_bases(&self, server: &str, dn: &str) -> bool {
+        self.directory(server).is_some_and(|directory| suffixes::is_in_bases(dn, &directory))
+    }
 }
 
 impl AccountsToRecheck {

@@ -69,12 +69,13 @@ fn from_a_new_server_to_local_policies() {
     let layout = |name: &'static str| Layout {
         name,
         directory: server,
-        set_password: &set_password,
+        set_password: Box::new(set_password),
         arguments: cleartext(&server.endpoint(), &[]),
         service_account: reader,
         users: [1, 2, 3].map(|number| server.add_user(&format!("{name}-{number}"), "right")),
         other_logins: vec![(MANAGER.to_owned(), MANAGER_PASSWORD)],
         has_soft_lockout: false,
+        lockout_threshold: None,
         init_says: &["causes one failed login"],
         expected: Expected::Safe,
     };

@@ -2,13 +2,17 @@
 //! unlock. Either the directory's counters confirm what `init` has promised, or the proxy names the gap.
 
 mod directory_server_389;
+mod false_alarms;
+mod hidden_default;
 mod openldap;
+mod openldap_2_7;
 mod samba;
 
 use std::thread::{self, sleep};
 use std::time::Duration;
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
+use bindproxy_core::account::invisible::CONFIRMATION_DELAY;
 use bindproxy_tests::init::Init;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::process::Process;
@@ -23,11 +27,13 @@ use crate::PASSWORD;
 /// Longer than the time in which a failure after a password change is cached only briefly.
 const SETTLED: Duration = Duration::from_secs(3);
 
+type SetPassword<'a> = Box<dyn Fn(&str, &str) + Sync + 'a>;
+
 struct Layout<'a> {
     name: &'static str,
     /// The directory that checks the passwords.
     directory: &'a dyn TestDirectory,
-    set_password: &'a (dyn Fn(&str, &str) + Sync),
+    set_password: SetPassword<'a>,
     /// The server's URL and the options, except for the service account.
     arguments: Vec<String>,
     service_account: &'a str,
@@ -36,6 +42,8 @@ struct Layout<'a> {
     /// Logins that must not change the result.
     other_logins: Vec<(String, &'static str)>,
     has_soft_lockout: bool,
+    /// That of `lockoutPolicy`.
+    lockout_threshold: Option<u32>,
     /// What the report of `init` contains. Without the word `WARN` here, it must have no warning.
     init_says: &'a [&'a str],
     expected: Expected,
@@ -49,6 +57,8 @@ enum Expected {
     Unconfirmed(&'static str),
     /// `/statusz` gives this reason once the users have logged in.
     Reason(&'static str),
+    /// Guesses lock one account. `/statusz` then gives this reason, and they lock no other.
+    LocksOnce(&'static str),
 }
 
 struct Running {
@@ -65,8 +75,24 @@ impl Running {
 
     fn wait_for_reason(&self, reason: &str) {
         wait::until_true(reason, 4 * PATIENCE, || self.reason() == reason);
-        let gauge = format!("\nbindproxy_lockout_safe {}\n", u8::from(reason == "Safe"));
+        let gauge = format!("\nbindproxy_lockout_safe {}\n", u8::from(["Safe", "NoLockout"].contains(&reason)));
         wait::until_true(&gauge, PATIENCE, || self.init.get("/metrics").contains(&gauge));
+    }
+
+    /// Waits longer than the confirmation of a gap, and then until a survey has ended.
+    fn assert_stays(&self, reason: &str) {
+        sleep(CONFIRMATION_DELAY + SETTLED);
+        self.append_to_configuration("sources: [{cidr: 192.0.2.0/24, name: Office}]");
+        self.init.ask(&["reload"]);
+        sleep(SETTLED);
+        wait::until_true("the survey", PATIENCE, || self.reason() != "Pending");
+        assert_eq!(self.reason(), reason, "{}", self.init.ask(&["status"]));
+    }
+
+    fn guess(&self, dn: &str, guesses: usize) {
+        for guess in 0..guesses {
+            assert_eq!(login(&self.init.endpoint(), dn, &format!("guess {guess}")), INVALID_CREDENTIALS, "{dn}");
+        }
     }
 
     /// A changed configuration starts a survey.
@@ -89,10 +115,14 @@ impl Layout<'_> {
         let has_warning =
             report.lines().any(|line| line.starts_with("WARN") && !line.contains("clients without a login"));
         assert_eq!(has_warning, self.init_says.contains(&"WARN"), "{name}:\n{report}");
-        assert!(!report.contains("never locked"), "{name}:\n{report}");
+        assert!(!report.contains("never lock"), "{name}:\n{report}");
 
         let soft_lockout = if self.has_soft_lockout { "softLockout: {}" } else { "" };
-        let text = format!("{}\nupstreamPolicy: {{{PATIENT}}}\n{soft_lockout}\n", init.read("bindproxy.yaml"));
+        let policy = self.lockout_threshold.map_or(String::new(), |threshold| {
+            format!("lockoutPolicy: {{maxFailures: {threshold}, windowSeconds: 0, lockoutSeconds: 0}}")
+        });
+        let text =
+            format!("{}\nupstreamPolicy: {{{PATIENT}}}\n{soft_lockout}\n{policy}\n", init.read("bindproxy.yaml"));
         init.folder.write("bindproxy.yaml", text);
         let running = Running { proxy: init.start(&report), init };
         wait::until_true("the survey", 4 * PATIENCE, || running.proxy.log().contains("the state of accounts can"));
@@ -108,6 +138,7 @@ impl Layout<'_> {
         }
         match self.expected {
             Expected::Reason(reason) => running.wait_for_reason(reason),
+            Expected::LocksOnce(reason) => self.confirm_single_lockout(&running, reason),
             Expected::Safe => {
                 self.confirm_guarantees(&front);
                 running.wait_for_reason("Safe");
@@ -123,6 +154,22 @@ impl Layout<'_> {
             }
         }
         running
+    }
+
+    fn confirm_single_lockout(&self, running: &Running, reason: &str) {
+        let [first, second, _] = &self.users;
+        running.guess(first, 3);
+        assert!(self.directory.locked(first), "{}", self.name);
+        running.guess(first, 12);
+        let evidence = format!("{first}: an account was locked sooner");
+        wait::until_true(&evidence, 4 * PATIENCE, || running.init.ask(&["status"]).contains(&evidence));
+        running.wait_for_reason(reason);
+        let explanation: Value = serde_json::from_str(&running.init.ask(&["explain", first, "--output=json"])).unwrap();
+        assert_eq!(explanation["directories"][0]["account"]["locked"], true, "{explanation}");
+
+        running.guess(second, 12);
+        assert!(!self.directory.locked(second), "{}", self.name);
+        assert_eq!(login(&running.init.endpoint(), second, "right"), SUCCESS);
     }
 
     /// Lasts longer than the confirmation of a gap, and than the first TTL of the cache alone.

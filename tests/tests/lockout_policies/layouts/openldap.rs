@@ -13,12 +13,12 @@ use bindproxy_tests::{front, saslauthd};
 use super::{Expected, Layout, Running, cleartext};
 use crate::PASSWORD;
 
-const SECOND: &str = "o=partners";
-const POLICY: &str = "cn=default,ou=policies,dc=example,dc=org";
+pub(super) const SECOND: &str = "o=partners";
+pub(super) const POLICY: &str = "cn=default,ou=policies,dc=example,dc=org";
 
-struct Site {
-    slapd: Slapd,
-    reader: String,
+pub(super) struct Site {
+    pub(super) slapd: Slapd,
+    pub(super) reader: String,
     files: Scratch,
 }
 
@@ -33,15 +33,23 @@ fn second_database(files: &Scratch, rights: &str) -> Settings {
     Settings { after_database, ..Settings::default() }
 }
 
+pub(super) fn add_people(slapd: &Slapd, base: &str) -> [String; 3] {
+    ["pam", "pat", "pia"].map(|name| {
+        let dn = format!("cn={name},{base}");
+        front::add(&mut slapd.admin(), &dn, &[("objectClass", "person"), ("sn", name), ("userPassword", "right")]);
+        dn
+    })
+}
+
 impl Site {
-    fn start(settings: impl FnOnce(&Scratch) -> Settings) -> Self {
+    pub(super) fn start(settings: impl FnOnce(&Scratch) -> Settings) -> Self {
         let files = Scratch::new("layout");
         let slapd = Slapd::start(&settings(&files));
         front::replace(&mut slapd.admin(), POLICY, &[("pwdMustChange", "FALSE")]);
         Self { reader: slapd.add_user("reader", PASSWORD), slapd, files }
     }
 
-    fn with_second_database(rights: &str) -> Self {
+    pub(super) fn with_second_database(rights: &str) -> Self {
         let site = Self::start(|files| second_database(files, rights));
         front::add(&mut site.slapd.admin(), SECOND, &[("objectClass", "organization")]);
         site
@@ -51,32 +59,25 @@ impl Site {
         ["ann", "bob", "cay"].map(|uid| self.slapd.add_user(uid, "right"))
     }
 
-    fn partners(&self) -> [String; 3] {
-        ["pam", "pat", "pia"].map(|name| {
-            let dn = format!("cn={name},{SECOND}");
-            front::add(
-                &mut self.slapd.admin(),
-                &dn,
-                &[("objectClass", "person"), ("sn", name), ("userPassword", "right")],
-            );
-            dn
-        })
+    pub(super) fn partners(&self) -> [String; 3] {
+        add_people(&self.slapd, SECOND)
     }
 
     /// Plays the ordinary layout after `change`.
-    fn play(&self, name: &'static str, change: impl FnOnce(&mut Layout<'_>)) -> Running {
+    pub(super) fn play<'a>(&'a self, name: &'static str, change: impl FnOnce(&mut Layout<'a>)) -> Running {
         let set_password = |dn: &str, password: &str| {
             self.slapd.modify(dn, &[(Change::Replace, "userPassword", &[password.as_bytes()])])
         };
         let mut layout = Layout {
             name,
             directory: &self.slapd,
-            set_password: &set_password,
+            set_password: Box::new(set_password),
             arguments: cleartext(&self.slapd.endpoint(), &[]),
             service_account: &self.reader,
             users: self.users(),
             other_logins: vec![(ADMIN.to_owned(), ADMIN_PASSWORD)],
             has_soft_lockout: false,
+            lockout_threshold: None,
             init_says: &["causes one failed login", "passThroughAuthentication"],
             expected: Expected::Safe,
         };

@@ -9,7 +9,7 @@ use bindproxy_status::UnprotectedReason;
 use super::*;
 use crate::account::decide::{Refused, Retention, WasRight};
 use crate::account::policy_discovery::{self, Configured, PolicyDiscoveryQuery};
-use crate::account::read::{self, Reading};
+use crate::account::read;
 use crate::account::{
     AccountPolicy, AccountState, Directory, Kind, Lockout, LockoutPolicy, PasswordChange, PasswordVersion,
 };
@@ -49,12 +49,12 @@ fn with_config_read() -> Directory {
     let mut directory = with_written(None);
     let found: Vec<_> = entries().filter(|entry| entry.dn.ends_with("cn=config")).collect();
     policy_discovery::learn(&mut directory, PolicyDiscoveryQuery::DefaultPolicy, &found, minutes_later(0));
-    policy_discovery::resolve_default_policy(&mut directory, &[]);
+    crate::account::default_policy::resolve(&mut directory, &[]);
     directory
 }
 
-fn reading(entry: &Entry, directory: &Directory) -> Reading {
-    read::reading(VisibleEntry { entry, hidden: &[] }, directory, minutes_later(1)).unwrap()
+fn reading(entry: &Entry, directory: &Directory) -> crate::account::AccountState {
+    read::state(entry, directory, minutes_later(1)).unwrap()
 }
 
 #[test]
@@ -74,9 +74,9 @@ fn accounts_are_read_alike_under_a_written_and_a_read_default_policy() {
             ("uid=disabled", (Some(0), Lock::Open, AccountStatus::Disabled)),
             ("uid=expired", (Some(0), Lock::Open, AccountStatus::Expired)),
         ] {
-            let Reading { state, gap } = reading(&entry(rdn), &directory);
+            let state = reading(&entry(rdn), &directory);
             assert_eq!((state.failures, state.lock, state.status), expected, "{rdn}");
-            assert_eq!((state.policy, gap), (AccountPolicy::Own(lockout(5, None)), None), "{rdn}");
+            assert_eq!((state.policy, state.gap), (AccountPolicy::Own(lockout(5, None)), None), "{rdn}");
             assert!(matches!(state.changed, PasswordChange::Password(_)), "{rdn}");
         }
     }
@@ -92,8 +92,8 @@ fn an_account_that_names_no_policy_is_unreadable() {
 fn the_written_policy_does_not_stand_for_another_one() {
     let brief = entry("uid=brief");
     assert_eq!(reading(&brief, &with_written(Some(lockout(5, None)))).gap, Some(UnprotectedReason::HiddenPolicy));
-    let Reading { state, gap } = reading(&brief, &with_config_read());
-    assert_eq!((state.policy, gap), (AccountPolicy::Own(lockout(2, Some(5_400))), None));
+    let state = reading(&brief, &with_config_read());
+    assert_eq!((state.policy, state.gap), (AccountPolicy::Own(lockout(2, Some(5_400))), None));
     assert!(matches!((state.lock, state.status), (Lock::Until(_), AccountStatus::PasswordExpired)), "{state:?}");
     assert_eq!(read::state(&brief, &with_config_read(), minutes_later(91)).unwrap().lock, Lock::Over);
 }
@@ -104,10 +104,7 @@ fn a_subentry_inherits_from_the_default_policy_if_that_is_known() {
     assert_eq!(read::policy(&subentry, &with_written(None)), None);
     for mut directory in [with_written(Some(lockout(5, Some(60)))), with_config_read()] {
         directory.policies.add(&subentry.dn, read::policy(&subentry, &directory));
-        assert_eq!(
-            reading(&entry("uid=subordinate"), &directory).state.policy,
-            AccountPolicy::Own(lockout(5, Some(300)))
-        );
+        assert_eq!(reading(&entry("uid=subordinate"), &directory).policy, AccountPolicy::Own(lockout(5, Some(300))));
     }
 }
 
@@ -115,13 +112,13 @@ fn a_subentry_inherits_from_the_default_policy_if_that_is_known() {
 fn enough_failures_are_a_lock_only_by_a_threshold_that_was_read() {
     let mut unmarked = entry("uid=locked");
     unmarked.attributes.retain(|(name, _)| name != LOCKED_SINCE);
-    assert_eq!(reading(&unmarked, &with_config_read()).state.lock, Lock::Permanent);
-    assert_eq!(reading(&unmarked, &with_written(Some(lockout(3, None)))).state.lock, Lock::Open);
+    assert_eq!(reading(&unmarked, &with_config_read()).lock, Lock::Permanent);
+    assert_eq!(reading(&unmarked, &with_written(Some(lockout(3, None)))).lock, Lock::Open);
 }
 
 #[test]
 fn at_a_disabled_account_a_refusal_is_remembered_only_if_it_has_counted() {
-    let quiet = reading(&entry("uid=disabled"), &with_config_read()).state;
+    let quiet = reading(&entry("uid=disabled"), &with_config_read());
     let counted = AccountState { failures: Some(1), last_failure: Some(quiet.read_at), ..quiet.clone() };
     let locked = AccountState { lock: Lock::Permanent, ..counted.clone() };
     let version = quiet.password_version;

@@ -169,6 +169,8 @@ impl ModelDirectory {
             lock: if self.is_locked { Lock::Permanent } else { Lock::Open },
             status: AccountStatus::Usable,
             policy: AccountPolicy::Own(lockout),
+            gap: None,
+            early_lockout: None,
             directory: self.kind,
             server: None,
             passes_through: false,

@@ -116,6 +116,7 @@ impl<D: Driver> FlowContext<'_, D> {
         };
         let is_uncached_rejection =
             class == Some(VerdictClass::NotAboutPassword) && (sent.state().is_some() || self.knows_login(None));
+        let has_logged_in = class.is_some_and(VerdictClass::is_right) || self.knows_login(None);
         Step::PassAnswer(*self.out.outcome.insert(BindOutcome {
             answer: code.zip(class),
             retention,
@@ -127,6 +128,7 @@ impl<D: Driver> FlowContext<'_, D> {
             unprotected: has_failed_in_burst.then_some(UnprotectedAttempt::TooManyLogins),
             invisible,
             is_uncached_rejection,
+            has_logged_in,
         }))
     }
 

@@ -1,0 +1,125 @@
+//! Recognizes an OpenLDAP account that was locked after fewer failures than its assumed policy allows.
+//!
+//! No search shows that a policy is hidden, so such a lockout is the only sign of it. Its entry proves little, however:
+//! an administrator writes the same attribute, the policy may have changed since, and slapd also writes locks that it
+//! ignores. [`super::lockout_witnesses`] collects the evidence that rules these out.
+
+use std::time::Duration;
+
+use bindproxy_codec::search::Entry;
+
+use super::lockout::{Lockout, LockoutPolicy};
+use super::policy::{AppliedPolicy, Policies, PolicyChange, PolicyReference};
+use super::time::DirectoryTime;
+use super::visible_entry;
+
+pub(super) const LOCKED_SINCE: &str = "pwdAccountLockedTime";
+/// An older lock may come from a policy that has been deleted.
+pub(super) const MAX_AGE: Duration = Duration::from_secs(86_400);
+/// slapd takes the `entryCSN` of a failure some microseconds after its time.
+const WRITE_DELAY: Duration = Duration::from_micros(200);
+/// At a threshold of 1, soft lockout would reject a correct password that it does not know yet. A user who may write
+/// the attribute could impose that on all others.
+const LOWEST_ASSUMED_THRESHOLD: u32 = 2;
+
+/// A lock that is dated in the second of the entry's last failure.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailureLock {
+    failures: Vec<DirectoryTime>,
+    pub(super) first: DirectoryTime,
+    pub(super) last: DirectoryTime,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EarlyLockout {
+    pub(super) lock: FailureLock,
+    /// The policy that the entry names.
+    pub(super) policy_dn: Option<String>,
+    /// A policy that would have allowed the lockout.
+    pub(super) policy: LockoutPolicy,
+    /// True if the entry alone shows that these failures have caused the lock, under the present policies.
+    pub(super) is_evident: bool,
+    /// True if a policy without `pwdLockout` may have written the lock.
+    pub(super) may_be_ignored: bool,
+    pub(super) policies_changed: PolicyChange,
+}
+
+impl FailureLock {
+    pub(super) fn of(entry: &Entry) -> Option<Self> {
+        let since = DirectoryTime::from_generalized(entry.text(LOCKED_SINCE)?)?;
+        let failures: Vec<DirectoryTime> = visible_entry::times(entry, "pwdFailureTime").collect();
+        let (first, last) = (*failures.iter().min()?, *failures.iter().max()?);
+        (last.unix_seconds() == since.unix_seconds()).then_some(Self { failures, first, last })
+    }
+
+    /// Returns true if no visible policy that ignores locks can have written this one.
+    pub(super) fn contradicts_lax_policies(&self, policies: &Policies) -> bool {
+        !self.may_be_ignored(policies) && policies.last_change.is_before(self.last)
+    }
+
+    pub(super) fn count(&self) -> u32 {
+        u32::try_from(self.failures.len()).unwrap_or(u32::MAX)
+    }
+
+    fn may_be_ignored(&self, policies: &Policies) -> bool {
+        policies.lowest_ignored_threshold.is_some_and(|threshold| threshold <= self.count())
+    }
+
+    fn is_allowed_by(&self, policy: Option<LockoutPolicy>) -> bool {
+        policy.is_some_and(|policy| {
+            let counting = self.failures.iter().filter(|failed| policy.counts(**failed, self.last));
+            counting.count() >= policy.max_failures as usize
+        })
+    }
+
+    /// Returns true if the entry was modified after its last failure, as by an administrator who has locked it.
+    fn is_edited(&self, entry: &Entry) -> bool {
+        let time = |name| DirectoryTime::from_generalized(entry.text(name)?.split('#').next()?);
+        time("entryCSN").or(time("modifyTimestamp")).is_none_or(|written| written.since(self.last) > WRITE_DELAY)
+    }
+}
+
+impl EarlyLockout {
+    pub(super) fn of(
+        entry: &Entry,
+        reference: PolicyReference<'_>,
+        applied: AppliedPolicy,
+        policies: &Policies,
+        now: DirectoryTime,
+    ) -> Option<Self> {
+        let assumed = applied.enforced.limits();
+        let lock = FailureLock::of(entry).filter(|lock| !lock.is_allowed_by(assumed))?;
+        // A login that overlaps a regular lockout clears the failures, but not the lock. A guess that overlaps both then
+        // seems to have locked the account by itself. A failure from an earlier second shows that none was cleared.
+        let may_lack_failures = assumed.is_some() && lock.first.unix_seconds() == lock.last.unix_seconds();
+        let is_evident = !may_lack_failures
+            && !lock.is_edited(entry)
+            && policies.last_change.is_before(lock.last)
+            && now.since(lock.last) < MAX_AGE;
+        let policy = LockoutPolicy {
+            max_failures: lock.count().max(LOWEST_ASSUMED_THRESHOLD),
+            window: assumed.filter(|it| it.counts(lock.first, lock.last)).and_then(|it| it.window),
+            lockout: assumed.and_then(|it| it.lockout),
+        };
+        Some(Self {
+            policy_dn: reference.dn().map(str::to_owned),
+            policy,
+            is_evident,
+            may_be_ignored: lock.may_be_ignored(policies) || policies.is_known_to_be_hidden(reference),
+            policies_changed: policies.last_change,
+            lock,
+        })
+    }
+
+    /// Returns true if the account's present policy allows the lockout.
+    pub(super) fn is_explained_by(&self, policies: &Policies) -> bool {
+        let reference = self.policy_dn.as_deref().map_or(PolicyReference::Default, PolicyReference::Generated);
+        let applied = policies.applied(reference, policies.strictest());
+        self.lock.is_allowed_by(applied.enforced.limits())
+    }
+
+    pub(super) fn covers(&self, other: &Self) -> bool {
+        let own = Lockout::After(self.policy);
+        self.policy_dn == other.policy_dn && own.strictest(Lockout::After(other.policy)) == own
+    }
+}

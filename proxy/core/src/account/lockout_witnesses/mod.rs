@@ -1,0 +1,176 @@
+//! Keeps the accounts that were locked early, and lowers the assumed thresholds once the evidence is complete.
+
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use bindproxy_codec::search::{Filter, Search};
+use bindproxy_status::UnprotectedReason;
+
+use super::directory::Directory;
+use super::early_lockout::{EarlyLockout, LOCKED_SINCE, MAX_AGE};
+use super::invisible::CONFIRMATION_DELAY;
+use super::state::{AccountState, AccountStatus};
+use super::time::DirectoryTime;
+use super::{policy_discovery, read};
+use crate::time::ProcessTick;
+
+const MAX_WITNESSES: usize = 32;
+const MAX_SEARCHED_LOCKS: u32 = 100;
+
+/// What the read before a rejected bind has shown, at the same server.
+#[derive(Clone, Copy, Debug)]
+pub struct BeforeRejection {
+    last_failure: Option<DirectoryTime>,
+    was_locked: bool,
+}
+
+#[derive(Debug)]
+struct LockoutWitness {
+    server: Arc<str>,
+    dn: Arc<str>,
+    lockout: Arc<EarlyLockout>,
+    /// True if the reads around a forwarded bind have shown that its failure set the lock.
+    was_watched: bool,
+    /// When the directory first rejected a bind without counting it, which shows that it enforces the lock.
+    enforced_at: Option<ProcessTick>,
+    is_confirmed: bool,
+}
+
+/// The early lockouts at all servers. Replicas have the same policies, so what one shows applies to all.
+#[derive(Debug, Default)]
+pub struct EarlyLockouts(Vec<LockoutWitness>);
+
+/// Returns the searches for recent lockouts, from which a new process learns what an earlier one has seen.
+pub fn searches(directory: &Directory, now: DirectoryTime) -> Vec<Search> {
+    if !directory.kind.may_hide_default_policy() || !directory.policies.last_change.is_before(now) {
+        return Vec::new();
+    }
+    let recent = Filter::at_least(LOCKED_SINCE, &now.before(MAX_AGE).generalized());
+    policy_discovery::below(&directory.base_dns, &recent, &read::attributes(directory.kind), MAX_SEARCHED_LOCKS)
+}
+
+impl BeforeRejection {
+    pub fn of(state: &AccountState) -> Self {
+        Self { last_failure: state.last_failure, was_locked: state.lock.is_in_force() || state.early_lockout.is_some() }
+    }
+
+    /// Returns true if the account was open, and has neither lost its failures nor kept their number.
+    fn has_locked(self, lockout: &EarlyLockout) -> bool {
+        let lock = &lockout.lock;
+        !self.was_locked && self.last_failure.map_or(lock.count() == 1, |last| (lock.first..lock.last).contains(&last))
+    }
+}
+
+impl LockoutWitness {
+    fn has_evidence(&self) -> bool {
+        if self.lockout.may_be_ignored {
+            self.was_watched && self.enforced_at.is_some()
+        } else {
+            self.was_watched || self.lockout.is_evident
+        }
+    }
+
+    fn is_pending(&self, server: &str) -> bool {
+        *self.server == *server && self.has_evidence() && !self.is_confirmed
+    }
+}
+
+impl EarlyLockouts {
+    /// Notes a read, which has followed a rejection if there is a `before`. Returns true if a survey should follow.
+    pub fn note(
+        &mut self,
+        server: &Arc<str>,
+        state: &AccountState,
+        before: Option<BeforeRejection>,
+        now: ProcessTick,
+    ) -> bool {
+        let Some(lockout) = &state.early_lockout else { return false };
+        if self.0.iter().any(|it| it.is_confirmed && it.lockout.covers(lockout)) {
+            return false;
+        }
+        let was_watched = before.is_some_and(|before| before.has_locked(lockout));
+        let is_same =
+            |it: &LockoutWitness| it.server == *server && it.dn == state.dn && it.lockout.lock == lockout.lock;
+        if let Some(known) = self.0.iter_mut().find(|it| is_same(it)) {
+            let had_evidence = known.has_evidence();
+            known.was_watched |= was_watched;
+            if state.status == AccountStatus::Usable && before.is_some_and(|it| it.last_failure == state.last_failure) {
+                known.enforced_at.get_or_insert(now);
+            }
+            return !had_evidence && known.has_evidence();
+        }
+        let (server, dn, lockout) = (server.clone(), state.dn.clone(), lockout.clone());
+        let witness = LockoutWitness { server, dn, lockout, was_watched, enforced_at: None, is_confirmed: false };
+        let has_evidence = witness.has_evidence();
+        if !(has_evidence || was_watched) || !self.make_room() {
+            return false;
+        }
+        self.0.push(witness);
+        has_evidence
+    }
+
+    fn make_room(&mut self) -> bool {
+        if self.0.len() >= MAX_WITNESSES
+            && let Some(oldest) = self.0.iter().position(|it| !it.has_evidence())
+        {
+            self.0.remove(oldest);
+        }
+        self.0.len() < MAX_WITNESSES
+    }
+
+    /// Returns true if the next survey of this server should come early.
+    pub fn is_pending(&self, server: &str) -> bool {
+        self.0.iter().any(|it| it.is_pending(server))
+    }
+
+    /// Returns the policies that a survey must have read before [`Self::apply`].
+    pub fn policy_dns(&self) -> Vec<String> {
+        self.0.iter().filter(|it| it.has_evidence()).filter_map(|it| it.lockout.policy_dn.clone()).collect()
+    }
+
+    /// Returns the accounts that a survey must read for [`Self::note_second_read`].
+    ///
+    /// A consumer that forwards failures to its provider shows them a moment later. Until then, a lock that it ignores
+    /// looks enforced.
+    pub fn to_read_again(&self, server: &str, now: ProcessTick) -> Vec<Arc<str>> {
+        let is_due = |it: &LockoutWitness| it.enforced_at.is_some_and(|at| now.since(at) >= CONFIRMATION_DELAY);
+        self.0.iter().filter(|it| it.is_pending(server) && is_due(it)).map(|it| it.dn.clone()).collect()
+    }
+
+    pub fn note_second_read(&mut self, server: &str, dn: &str, last_failure: Option<DirectoryTime>) {
+        self.0.retain_mut(|it| {
+            if !it.is_pending(server) || *it.dn != *dn {
+                return true;
+            }
+            it.is_confirmed = last_failure <= Some(it.lockout.lock.last);
+            it.is_confirmed
+        });
+    }
+
+    /// Lowers the thresholds of a server whose policies have just been read, unless these explain the lockouts.
+    ///
+    /// An unlock changes nothing, or the next account would be locked in the same way.
+    pub fn apply(&mut self, server: &str, directory: &mut Directory) {
+        self.0.retain_mut(|it| {
+            let is_own = *it.server == *server;
+            if is_own && !it.is_confirmed && directory.policies.last_change > it.lockout.policies_changed {
+                return false;
+            }
+            if it.lockout.is_explained_by(&directory.policies) {
+                return !is_own;
+            }
+            it.is_confirmed |= it.is_pending(server) && !it.lockout.may_be_ignored;
+            if it.is_confirmed {
+                directory.policies.lower(it.lockout.policy_dn.as_deref(), it.lockout.policy);
+                directory.note_gap(UnprotectedReason::EarlyLockout, &it.dn);
+            }
+            true
+        });
+    }
+
+    pub fn retain_servers(&mut self, is_kept: impl Fn(&str) -> bool) {
+        self.0.retain(|it| is_kept(&it.server));
+    }
+}

@@ -1,0 +1,99 @@
+use bindproxy_codec::search::Entry;
+
+use super::*;
+use crate::account::{Kind, default_policy};
+
+const CHANGED: &str = "20261217180000Z";
+const LOCKED: &str = "20261217190002Z";
+const SLOW: [&str; 3] = ["20261217190000.100000Z", "20261217190001.100000Z", "20261217190002.100000Z"];
+const BURST: [&str; 3] = ["20261217190002.010000Z", "20261217190002.020000Z", "20261217190002.100000Z"];
+
+fn entry(dn: &str, attributes: &[(&str, &[&str])]) -> Entry {
+    let values = |values: &[&str]| values.iter().map(|value| value.as_bytes().to_vec()).collect();
+    let attributes = attributes.iter().map(|(name, all)| ((*name).to_owned(), values(all)));
+    Entry { dn: dn.to_owned(), attributes: attributes.collect() }
+}
+
+fn directory(locks: &str, threshold: &str, changed: &str) -> Directory {
+    let mut directory = Directory::new(Kind::OpenLdap, None);
+    let settings: [(&str, &[&str]); 3] =
+        [("pwdLockout", &[locks]), ("pwdMaxFailure", &[threshold]), ("modifyTimestamp", &[changed])];
+    let policy = entry("cn=visible", &settings);
+    read::add_policy(&mut directory, &policy.dn, Some(&policy));
+    default_policy::resolve(&mut directory, &[]);
+    directory
+}
+
+fn state(directory: &Directory, failures: &[&str], lock: &[&str], written: &str) -> AccountState {
+    let attributes: [(&str, &[&str]); 4] =
+        [("entryUUID", &["a"]), ("pwdFailureTime", failures), (LOCKED_SINCE, lock), ("entryCSN", &[written])];
+    let now = DirectoryTime::from_generalized("20261217190100Z").unwrap();
+    let mut state = read::state(&entry("uid=alice", &attributes), directory, now).unwrap();
+    state.status = AccountStatus::Usable;
+    state
+}
+
+fn locked(directory: &Directory, failures: &[&str]) -> AccountState {
+    state(directory, failures, &[LOCKED], "20261217190002.100020Z#000000#000#000000")
+}
+
+fn note(lockouts: &mut EarlyLockouts, before: Option<&AccountState>, after: &AccountState) {
+    lockouts.note(&Arc::from("server"), after, before.map(BeforeRejection::of), ProcessTick(0));
+}
+
+/// Returns the threshold that a survey has lowered the policy to.
+fn lowered(lockouts: &mut EarlyLockouts, server: &str, mut directory: Directory) -> Option<u32> {
+    lockouts.apply(server, &mut directory);
+    let threshold = directory.policies.strictest()?.policy()?.max_failures;
+    directory.gaps.contains(&UnprotectedReason::EarlyLockout).then_some(threshold)
+}
+
+#[test]
+fn an_entry_alone_lowers_the_threshold_only_if_nothing_else_explains_its_lock() {
+    let lax = directory("TRUE", "9", CHANGED);
+    let raised = directory("TRUE", "9", "20261217190030Z");
+    let [exact, ignoring] = ["TRUE", "FALSE"].map(|locks| directory(locks, "3", CHANGED));
+    for (why, directory, state, expected) in [
+        ("early", &lax, locked(&lax, &SLOW), Some(3)),
+        ("regular", &exact, locked(&exact, &SLOW), None),
+        ("ignored", &ignoring, locked(&ignoring, &SLOW), None),
+        ("policy changed since", &raised, locked(&raised, &SLOW), None),
+        ("failures may have been cleared", &lax, locked(&lax, &BURST), None),
+        ("manual, same second", &lax, state(&lax, &SLOW, &[LOCKED], "20261217190002.101000Z#0"), None),
+        ("manual, later", &lax, state(&lax, &SLOW, &["20261217190009Z"], "20261217190009.000000Z#0"), None),
+        ("manual, permanent", &lax, state(&lax, &SLOW, &["000001010000Z"], "20261217190002.100020Z#0"), None),
+    ] {
+        let mut lockouts = EarlyLockouts::default();
+        note(&mut lockouts, None, &state);
+        assert_eq!(lowered(&mut lockouts, "server", directory.clone()), expected, "{why}");
+    }
+}
+
+#[test]
+fn a_watched_lockout_applies_to_all_servers_until_a_policy_explains_it() {
+    let lax = directory("TRUE", "9", CHANGED);
+    let mut lockouts = EarlyLockouts::default();
+    note(&mut lockouts, Some(&state(&lax, &["20261217185900.000000Z"], &[], "")), &locked(&lax, &BURST));
+    assert_eq!(lowered(&mut lockouts, "server", lax.clone()), None, "the earlier failure was cleared");
+    note(&mut lockouts, Some(&state(&lax, &BURST[..2], &[], "")), &locked(&lax, &BURST));
+    assert_eq!(["server", "replica"].map(|server| lowered(&mut lockouts, server, lax.clone())), [Some(3); 2]);
+    assert_eq!(lowered(&mut lockouts, "server", directory("TRUE", "3", CHANGED)), None);
+    assert_eq!(lowered(&mut lockouts, "server", lax), None);
+}
+
+#[test]
+fn a_lock_that_may_be_ignored_counts_once_the_directory_stops_counting_failures() {
+    let ignoring = directory("FALSE", "3", CHANGED);
+    let after = locked(&ignoring, &SLOW);
+    let late = DirectoryTime::from_generalized("20261217190003Z");
+    for (last_failure, expected) in [(after.last_failure, Some(3)), (late, None)] {
+        let mut lockouts = EarlyLockouts::default();
+        note(&mut lockouts, Some(&state(&ignoring, &SLOW[..2], &[], "")), &after);
+        assert!(!lockouts.is_pending("server"));
+        note(&mut lockouts, Some(&after), &after);
+        assert_eq!(lowered(&mut lockouts, "server", ignoring.clone()), None);
+        assert_eq!([9_000, 10_000].map(|now| lockouts.to_read_again("server", ProcessTick(now)).len()), [0, 1]);
+        lockouts.note_second_read("server", "uid=alice", last_failure);
+        assert_eq!(lowered(&mut lockouts, "server", ignoring.clone()), expected);
+    }
+}

@@ -1,0 +1,83 @@
+//! Surveys several servers at once, so that the timeouts of silent ones do not add up.
+//!
+//! Only the logins take turns, in the order of the configuration. They share the service account's lease, so the login at
+//! a healthy server would otherwise spend its time limit waiting for one at a silent server.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_core::account::Directory;
+use futures_util::future::join_all;
+use tokio::sync::oneshot;
+
+use super::connection::UpstreamConnection;
+use super::connection::connect::Dialer;
+use super::reader::{ReadError, Reader};
+use super::server::Target;
+use super::server::permits::Permits;
+use super::unpooled_reads::InquiryError;
+
+/// `None` if the server was not asked.
+pub(super) type SurveyResult = Option<Result<Arc<Directory>, InquiryError>>;
+
+/// Returns one result for each of `targets`.
+pub(super) async fn run(
+    dialer: &Dialer,
+    targets: &[&Arc<Target>],
+    reader: &Reader,
+    limit: Duration,
+) -> Vec<SurveyResult> {
+    let mut results = once(dialer, targets, reader, limit).await;
+    for (target, result) in targets.iter().zip(&mut results) {
+        if matches!(result, Some(Ok(_))) && reader.has_new_evidence_for(&target.name) {
+            *result = once(dialer, &[target], reader, limit).await.pop().flatten();
+        }
+    }
+    results
+}
+
+async fn once(dialer: &Dialer, targets: &[&Arc<Target>], reader: &Reader, limit: Duration) -> Vec<SurveyResult> {
+    let mut surveys = Vec::new();
+    let mut last_turn = None;
+    for target in targets {
+        let (turn, end_of_turn) = oneshot::channel();
+        let previous_turn = last_turn.replace(end_of_turn);
+        surveys.push(async move {
+            let connection = connect(dialer, target, reader, limit, targets.len() > 1).await;
+            if let Some(previous_turn) = previous_turn {
+                let _ = previous_turn.await;
+            }
+            let result = match connection? {
+                Ok(mut connection) => reader.survey_in_turn(&mut connection, limit, turn).await.map_err(Into::into),
+                Err(error) => Err(error),
+            };
+            reader.note_survey_attempt();
+            Some(result)
+        });
+    }
+    join_all(surveys).await
+}
+
+/// Connects to a server. If `has_rivals`, it must also respond before its login may hold up the others.
+async fn connect(
+    dialer: &Dialer,
+    target: &Arc<Target>,
+    reader: &Reader,
+    limit: Duration,
+    has_rivals: bool,
+) -> Option<Result<UpstreamConnection, InquiryError>> {
+    let permits = Permits::new(u32::MAX);
+    let mut connection = match dialer.connect(target, permits.try_take()?, limit).await {
+        Ok(connection) => connection,
+        Err(error) => return Some(Err(error.into())),
+    };
+    if !has_rivals || reader.id().is_none() {
+        return Some(Ok(connection));
+    }
+    Some(match reader.await_response(&mut connection, limit).await {
+        Ok(()) => Ok(connection),
+        Err(silence @ ReadError::TakesNoBinds(_)) => Err(silence.into()),
+        // Some servers close the connection of an anonymous client, but accept logins.
+        Err(_) => dialer.connect(target, permits.try_take()?, limit).await.map_err(Into::into),
+    })
+}

@@ -1,0 +1,63 @@
+//! Compares the lockouts that reads show with the assumed policies, and lets the surveys apply the result.
+
+use std::sync::Arc;
+
+use bindproxy_core::account::lockout_witnesses::{self, BeforeRejection};
+use bindproxy_core::account::{AccountState, read};
+
+use super::inquiry::Inquiry;
+use super::{ReadError, Reader};
+
+impl Reader {
+    /// Notes an early lockout, if `state` shows one. `before` is set if the read has followed a rejected bind.
+    pub fn note_lockout(&self, server: &Arc<str>, state: &AccountState, before: Option<BeforeRejection>) {
+        if state.early_lockout.is_some()
+            && self.is_in_bases(server, &state.dn)
+            && self.early_lockouts.lock().note(server, state, before, self.clock.now())
+        {
+            self.to_recheck.survey_request.notify_one();
+        }
+    }
+}
+
+impl Inquiry<'_> {
+    /// Notes an early lockout for this survey to apply.
+    pub(super) fn note_lockout(&self, state: &AccountState) {
+        self.reader.early_lockouts.lock().note(&self.connection.target.name, state, None, self.reader.clock.now());
+    }
+
+    /// Looks for the early lockouts that have occurred before a restart, at another member, or without the proxy.
+    pub(super) async fn search_early_lockouts(&mut self) -> Result<(), ReadError> {
+        let (reader, server) = (self.reader, self.connection.target.name.clone());
+        let now = reader.time_of(&server, &self.directory);
+        for search in lockout_witnesses::searches(&self.directory, now) {
+            if reader.soft_lockout.is_none() || !self.has_time_to_spare() {
+                break;
+            }
+            for entry in reader.search_for(self.connection, search, 1, self.deadline).await?.entries {
+                if let Ok(state) = read::state(&entry, &self.directory, now) {
+                    self.note_lockout(&state);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn apply_early_lockouts(&mut self) -> Result<(), ReadError> {
+        let (reader, server) = (self.reader, self.connection.target.name.clone());
+        let policy_dns = reader.early_lockouts.lock().policy_dns();
+        self.fetch_policies(&policy_dns).await?;
+        let dns = reader.early_lockouts.lock().to_read_again(&server, reader.clock.now());
+        for dn in dns {
+            let now = reader.time_of(&server, &self.directory);
+            let last_failure = match self.find(dn.as_bytes()).await {
+                Ok(account) => read::state(&account.entry, &self.directory, now).ok().and_then(|it| it.last_failure),
+                Err(error) if error.is_temporary() => return Err(error),
+                Err(_) => None,
+            };
+            reader.early_lockouts.lock().note_second_read(&server, &dn, last_failure);
+        }
+        reader.early_lockouts.lock().apply(&server, Arc::make_mut(&mut self.directory));
+        Ok(())
+    }
+}

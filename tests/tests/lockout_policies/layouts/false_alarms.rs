@@ -1,0 +1,119 @@
+//! Healthy OpenLDAP sites, at which neither clients nor administrators may end the verdict by accident.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
+use bindproxy_tests::free_ipa::time_after;
+use bindproxy_tests::front;
+use bindproxy_tests::request::{self, Change};
+use bindproxy_tests::slapd::{ADMIN, PEOPLE, SUFFIX, Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+
+use super::Expected;
+use super::openldap::{POLICY, SECOND, Site, add_people};
+
+#[test]
+fn manual_locks_and_a_lockout_under_an_earlier_policy() {
+    let site = Site::start(|_| Settings::default());
+    let earlier = site.slapd.add_user("earlier", "right");
+    for guess in ["one", "two", "three"] {
+        sleep(Duration::from_secs(1));
+        assert_eq!(login(&site.slapd.endpoint(), &earlier, guess), INVALID_CREDENTIALS);
+    }
+    front::replace(&mut site.slapd.admin(), POLICY, &[("pwdMaxFailure", "9")]);
+    let running = site.play("manual locks", |it| {
+        it.has_soft_lockout = true;
+        it.expected = Expected::Reason("Safe");
+    });
+    for (user, is_permanent) in [("ann", false), ("bob", true)] {
+        let dn = Slapd::dn(user);
+        running.guess(&dn, 1);
+        sleep(Duration::from_secs(1));
+        running.guess(&dn, 2);
+        let since = if is_permanent { "000001010000Z".to_owned() } else { time_after(0) };
+        site.slapd.modify(&dn, &[(Change::Replace, "pwdAccountLockedTime", &[since.as_bytes()])]);
+        running.guess(&dn, 5);
+    }
+    running.guess(&earlier, 2);
+    running.assert_stays("Safe");
+}
+
+#[test]
+fn a_default_policy_that_writes_locks_and_ignores_them() {
+    let site = Site::start(|_| Settings::default());
+    front::replace(&mut site.slapd.admin(), POLICY, &[("pwdLockout", "FALSE")]);
+    let running = site.play("ignored locks", |it| it.expected = Expected::Reason("NoLockout"));
+    let dn = Slapd::dn("ann");
+    running.guess(&dn, 12);
+    running.assert_stays("NoLockout");
+    assert_eq!(login(&running.init.endpoint(), &dn, "right"), SUCCESS);
+}
+
+#[test]
+fn hidden_attributes_count_only_within_the_base_dns_and_after_a_login() {
+    let hidden = "to filter=(sn=hidden) attrs=pwdFailureTime,pwdAccountLockedTime,pwdChangedTime by * none";
+    let access = vec![hidden.to_owned(), "to * by * read".to_owned()];
+    let site = Site::start(|_| Settings { access, ..Settings::default() });
+    // The survey's sample ends before the entries below.
+    for number in 0..20 {
+        site.slapd.add_user(&format!("user-{number}"), "right");
+    }
+    let [contact, outside, inside] =
+        [("contact", PEOPLE), ("outside", SUFFIX), ("inside", PEOPLE)].map(|(name, base)| format!("cn={name},{base}"));
+    let person = [("objectClass", "person"), ("sn", "hidden"), ("userPassword", "right")];
+    for (dn, attributes) in [(&contact, &person[..2]), (&outside, &person[..]), (&inside, &person[..])] {
+        front::add(&mut site.slapd.admin(), dn, attributes);
+    }
+    let running = site.play("contact", |it| {
+        it.arguments.push(format!("--base-dn={PEOPLE}"));
+        it.other_logins.push((outside.clone(), "right"));
+        it.expected = Expected::Reason("Safe");
+    });
+    for dn in [&contact, &outside, &inside] {
+        running.guess(dn, 1);
+    }
+    running.assert_stays("Safe");
+    assert_eq!(login(&running.init.endpoint(), &inside, "right"), SUCCESS);
+    running.wait_for_reason("HiddenCounter");
+    let status = running.init.ask(&["status"]);
+    assert!(status.contains(&format!("{inside}: the directory hides how many")), "{status}");
+}
+
+#[test]
+fn the_root_dns_of_three_glued_databases() {
+    let names = ["east", "west", "north"];
+    let root = |name: &str| format!("cn={name}-admin,ou={name},{SUFFIX}");
+    let site = Site::start(|files| {
+        let database = |name: &str| {
+            let folder = files.join(name);
+            std::fs::create_dir(&folder).unwrap();
+            let (root, folder) = (root(name), folder.display());
+            format!(
+                "database mdb\nsuffix ou={name},{SUFFIX}\nsubordinate\nrootdn {root}\nrootpw root\ndirectory {folder}\n"
+            )
+        };
+        Settings { global: names.map(database).concat().leak(), ..Settings::default() }
+    });
+    site.play("glued databases", |it| it.other_logins.extend(names.map(|name| (root(name), "root"))));
+}
+
+#[test]
+fn hidden_accounts_without_ppolicy() {
+    let site = Site::start(|files| Settings {
+        after_database: format!(
+            "database mdb\nsuffix {SECOND}\nrootdn {ADMIN}\ndirectory {}\n\
+             access to attrs=userPassword by * auth\naccess to * by * none",
+            files.path().display()
+        ),
+        ..Settings::default()
+    });
+    assert_eq!(site.slapd.admin().ask(&request::delete(POLICY)).code(), SUCCESS);
+    front::add(&mut site.slapd.admin(), SECOND, &[("objectClass", "organization")]);
+    let running = site.play("no ppolicy", |it| {
+        it.users = add_people(&site.slapd, SECOND);
+        it.init_says = &["WARN"];
+        it.expected = Expected::Reason("PolicyUnreadable");
+    });
+    running.assert_stays("PolicyUnreadable");
+}

@@ -1,0 +1,148 @@
+//! OpenLDAP locks at 3 failures, but the service account sees only a laxer policy.
+
+use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
+use bindproxy_tests::front;
+use bindproxy_tests::request;
+use bindproxy_tests::slapd::{ADMIN, SUFFIX, Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+
+use super::openldap::{POLICY, SECOND, Site, add_people};
+use super::{Expected, Layout};
+
+const LAX: &str = "cn=lax,ou=policies,dc=example,dc=org";
+const AFTER_TWENTY: &[(&str, &str)] = &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "20")];
+
+fn add_policy(slapd: &Slapd, dn: &str, settings: &[(&str, &str)]) {
+    let always = [("objectClass", "device"), ("objectClass", "pwdPolicy"), ("pwdAttribute", "userPassword")];
+    front::add(&mut slapd.admin(), dn, &[&always, settings].concat());
+}
+
+fn with_hidden_default(visible: &[(&str, &str)]) -> Site {
+    let access = vec![format!("to dn.base={POLICY} by * none"), "to * by * read".to_owned()];
+    let site = Site::start(|_| Settings { access, ..Settings::default() });
+    add_policy(&site.slapd, LAX, visible);
+    site
+}
+
+fn with_lax_default(settings: impl FnOnce(&std::path::Path) -> Settings) -> Site {
+    let site = Site::start(|files| settings(files.path()));
+    front::replace(&mut site.slapd.admin(), POLICY, AFTER_TWENTY);
+    site
+}
+
+fn locks_once(layout: &mut Layout<'_>, reason: &'static str) {
+    layout.has_soft_lockout = true;
+    layout.expected = Expected::LocksOnce(reason);
+}
+
+#[test]
+fn a_visible_policy_with_a_higher_threshold() {
+    let mut site = with_hidden_default(AFTER_TWENTY);
+    let running = site.play("hidden default", |it| locks_once(it, "EarlyLockout"));
+    site.slapd.reconfigure(&Settings::default());
+    running.append_to_configuration("sources: [{cidr: 192.0.2.0/24, name: Office}]");
+    running.wait_for_reason("Safe");
+}
+
+#[test]
+fn a_visible_exemption() {
+    let site = with_hidden_default(&[("pwdLockout", "FALSE")]);
+    front::replace(&mut site.slapd.admin(), &site.reader, &[("pwdPolicySubentry", LAX)]);
+    site.play("exemption", |it| {
+        it.init_says = &["WARN", "unknown, because the directory hides a policy"];
+        locks_once(it, "PolicyUnreadable");
+    });
+}
+
+#[test]
+fn an_unused_policy_that_would_write_the_same_lock_and_ignore_it() {
+    with_hidden_default(&[("pwdLockout", "FALSE"), ("pwdMaxFailure", "3")]).play("ignoring", |it| {
+        it.init_says = &["no known policy locks accounts"];
+        locks_once(it, "EarlyLockout");
+    });
+}
+
+#[test]
+fn a_second_database() {
+    let strict = format!("cn=strict,{SECOND}");
+    let site = with_lax_default(|folder| Settings {
+        after_database: format!(
+            "database mdb\nsuffix {SECOND}\nrootdn {ADMIN}\ndirectory {}\n\
+             access to dn.base={strict} by * none\naccess to * by * read\noverlay ppolicy\nppolicy_default {strict}",
+            folder.display()
+        ),
+        ..Settings::default()
+    });
+    front::add(&mut site.slapd.admin(), SECOND, &[("objectClass", "organization")]);
+    add_policy(&site.slapd, &strict, &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "3")]);
+    site.play("second database", |it| {
+        it.users = site.partners();
+        locks_once(it, "EarlyLockout");
+    });
+}
+
+fn play_remote(name: &'static str, front: Settings, remote: &Site, users: [String; 3]) {
+    let site = with_lax_default(|_| front);
+    site.play(name, |it| {
+        (it.directory, it.users) = (&remote.slapd, users);
+        it.set_password = Box::new(|_, _| {});
+        locks_once(it, "EarlyLockout");
+    });
+}
+
+#[test]
+fn a_glued_ldap_backend() {
+    let (remote, base) = (Site::start(|_| Settings::default()), format!("ou=remote,{SUFFIX}"));
+    front::add(&mut remote.slapd.admin(), &base, &[("objectClass", "organizationalUnit")]);
+    let url = remote.slapd.endpoint().url();
+    let global = format!("moduleload back_ldap\ndatabase ldap\nsuffix {base}\nsubordinate\nuri {url}").leak();
+    play_remote("back-ldap", Settings { global, ..Settings::default() }, &remote, add_people(&remote.slapd, &base));
+}
+
+#[test]
+fn a_meta_backend() {
+    let remote = Site::with_second_database("* read");
+    let after_database = format!("database meta\nsuffix {SECOND}\nuri {}/{SECOND}", remote.slapd.endpoint().url());
+    let global = "moduleload back_ldap\nmoduleload back_meta";
+    play_remote("meta", Settings { global, after_database, ..Settings::default() }, &remote, remote.partners());
+}
+
+#[test]
+fn more_policies_than_one_search_returns() {
+    let site = Site::start(|_| Settings::default());
+    assert_eq!(site.slapd.admin().ask(&request::delete(POLICY)).code(), SUCCESS);
+    for number in 0..100 {
+        add_policy(&site.slapd, &format!("cn={number},ou=policies,{SUFFIX}"), AFTER_TWENTY);
+    }
+    add_policy(&site.slapd, POLICY, &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "3")]);
+    site.play("truncated", |it| {
+        it.init_says = &["WARN", "a hidden policy may be stricter"];
+        locks_once(it, "HiddenPolicy");
+    });
+}
+
+/// This is how a restarted proxy, and each other cluster member, learns the threshold.
+#[test]
+fn a_lockout_that_the_proxy_has_not_seen() {
+    for (older_accounts, init_says) in [(0, &["WARN", "locked sooner than its known policy allows"][..]), (20, &[])] {
+        let site = with_hidden_default(AFTER_TWENTY);
+        for number in 0..older_accounts {
+            site.slapd.add_user(&format!("user-{number}"), "right");
+        }
+        // On a busy machine, slapd may write one failure so late that it looks like an administrator's change.
+        let victims = [1, 2, 3].map(|number| site.slapd.add_user(&format!("victim-{number}"), "right"));
+        for guess in ["one", "two", "three"] {
+            std::thread::sleep(std::time::Duration::from_secs(1));
+            for victim in &victims {
+                assert_eq!(login(&site.slapd.endpoint(), victim, guess), INVALID_CREDENTIALS);
+            }
+        }
+        let running = site.play("earlier lockout", |it| {
+            (it.has_soft_lockout, it.init_says) = (true, init_says);
+            it.expected = Expected::Reason("EarlyLockout");
+        });
+        let other = Slapd::dn("bob");
+        running.guess(&other, 12);
+        assert!(!site.slapd.locked(&other));
+    }
+}

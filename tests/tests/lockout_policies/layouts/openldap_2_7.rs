@@ -1,0 +1,91 @@
+//! OpenLDAP 2.7 names a policy for each account that has one, although no filter matches that value. A script adds it to
+//! the responses of an earlier slapd.
+
+use std::io;
+use std::sync::Arc;
+
+use bindproxy::codec::code::SUCCESS;
+use bindproxy_tests::front::{self, Front, Request, Script, Server};
+use bindproxy_tests::request;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+
+use super::openldap::{POLICY, Site};
+use super::{Expected, Running, cleartext};
+
+const REFERENCE: &str = "pwdPolicySubentry";
+const OTHER: &str = "cn=other,ou=policies,dc=example,dc=org";
+/// Soft lockout blocks the source long before.
+const GUESSES: usize = 100;
+
+/// Names this policy for all accounts except `no-policy`.
+struct Generating(&'static str);
+
+impl Script for Generating {
+    fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
+        Ok(server.pass(request)?.edited(|entry| {
+            let has_policy = entry.dn.starts_with("uid=") && !entry.dn.starts_with("uid=no-policy,");
+            if has_policy && request.asks_for(REFERENCE) && entry.values(REFERENCE).is_empty() {
+                entry.attributes.push((REFERENCE.to_owned(), vec![self.0.into()]));
+            }
+        }))
+    }
+}
+
+fn add_other_policy(site: &Site, settings: &[(&str, &str)]) {
+    let always = [("objectClass", "device"), ("objectClass", "pwdPolicy"), ("pwdAttribute", "userPassword")];
+    front::add(&mut site.slapd.admin(), OTHER, &[&always, settings].concat());
+}
+
+fn play(site: &Site, generated: &'static str, init_says: &'static [&str], expected: Expected) -> (Running, Front) {
+    let front = Front::before(site.slapd.endpoint(), Arc::new(Generating(generated)));
+    let running = site.play("2.7", |it| {
+        it.arguments = cleartext(&front.endpoint(), &[]);
+        (it.has_soft_lockout, it.lockout_threshold) = (true, Some(3));
+        (it.init_says, it.expected) = (init_says, expected);
+    });
+    (running, front)
+}
+
+fn is_blocked_after_guesses(running: &Running, dn: &str) -> bool {
+    running.guess(dn, GUESSES);
+    login(&running.init.endpoint(), dn, "right") != SUCCESS
+}
+
+#[test]
+fn a_default_policy_that_never_locks_exempts_no_account_from_the_configured_one() {
+    let site = Site::start(|_| Settings::default());
+    front::replace(&mut site.slapd.admin(), POLICY, &[("pwdLockout", "FALSE"), ("pwdMaxFailure", "0")]);
+    let exempt = site.slapd.add_user_with("exempt", "right", &[(REFERENCE, POLICY)]);
+    let (running, _front) = play(&site, POLICY, &[], Expected::Reason("Safe"));
+    let dn = Slapd::dn("ann");
+    assert!(is_blocked_after_guesses(&running, &dn));
+    assert!(site.slapd.refused_binds(&dn) < 3);
+    assert_eq!(login(&running.init.endpoint(), &exempt, "right"), SUCCESS);
+    assert!(!is_blocked_after_guesses(&running, &exempt));
+}
+
+#[test]
+fn the_configured_policy_stands_in_for_a_hidden_default() {
+    let access = vec![format!("to dn.base={POLICY} by * none"), "to * by * read".to_owned()];
+    let site = Site::start(|_| Settings { access, ..Settings::default() });
+    add_other_policy(&site, &[("pwdLockout", "FALSE")]);
+    let says = &["WARN", "unknown, because the directory hides a policy"];
+    let (running, _front) = play(&site, POLICY, says, Expected::Reason("Safe"));
+    let dn = Slapd::dn("ann");
+    running.guess(&dn, 12);
+    assert!(!site.slapd.locked(&dn));
+    running.assert_stays("Safe");
+}
+
+#[test]
+fn an_account_without_a_policy_is_not_blocked() {
+    let site = Site::start(|_| Settings::default());
+    assert_eq!(site.slapd.admin().ask(&request::delete(POLICY)).code(), SUCCESS);
+    add_other_policy(&site, &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "3")]);
+    let service = site.slapd.add_user("no-policy", "right");
+    let (running, _front) = play(&site, OTHER, &[], Expected::Reason("Safe"));
+    assert_eq!(login(&running.init.endpoint(), &service, "right"), SUCCESS);
+    assert!(!is_blocked_after_guesses(&running, &service));
+    assert!(is_blocked_after_guesses(&running, &Slapd::dn("ann")));
+}
