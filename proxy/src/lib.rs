@@ -38,6 +38,7 @@ mod relay;
 pub mod search_cache;
 pub mod server;
 mod session;
+pub mod spent_tokens;
 mod statistics;
 pub mod status;
 pub mod status_page;

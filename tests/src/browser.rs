@@ -53,6 +53,32 @@ impl Browser {
         self.post("/url", &json!({"url": url}));
     }
 
+    pub fn reload(&self) {
+        self.post("/refresh", &json!({}));
+    }
+
+    /// The text that the page shows, without what its style hides.
+    pub fn text(&self) -> String {
+        let text = send(self.driver, "GET", &format!("{}/text", self.body()), &Value::Null);
+        text.as_str().expect("text").to_owned()
+    }
+
+    /// The cookies of the page, as the header `Cookie` has them.
+    pub fn cookies(&self) -> String {
+        let cookies = send(self.driver, "GET", &format!("{}/cookie", self.session), &Value::Null);
+        let text = |value: &Value| value.as_str().expect("text").to_owned();
+        let pairs = cookies
+            .as_array()
+            .expect("a list")
+            .iter()
+            .map(|it| format!("{}={}", text(&it["name"]), text(&it["value"])));
+        pairs.collect::<Vec<_>>().join("; ")
+    }
+
+    pub fn delete_cookies(&self) {
+        send(self.driver, "DELETE", &format!("{}/cookie", self.session), &Value::Null);
+    }
+
     /// Presses and releases each key.
     pub fn press(&self, keys: &str) {
         let strokes = keys.chars().flat_map(|key| ["keyDown", "keyUp"].map(|kind| json!({"type": kind, "value": key})));
@@ -111,9 +137,14 @@ impl Browser {
 
     /// The colour behind the page.
     pub fn background(&self) -> Value {
+        send(self.driver, "GET", &format!("{}/css/background-color", self.body()), &Value::Null)
+    }
+
+    /// The path of the body element.
+    fn body(&self) -> String {
         let body = self.post("/element", &json!({"using": "css selector", "value": "body"}));
         let id = body.as_object().and_then(|element| element.values().next()).and_then(Value::as_str).expect("a body");
-        send(self.driver, "GET", &format!("{}/element/{id}/css/background-color", self.session), &Value::Null)
+        format!("{}/element/{id}", self.session)
     }
 
     /// The URLs that the browser has requested.

@@ -37,7 +37,8 @@ pub fn status_page(data: &[u8]) {
         assert_eq!(cookie::find(&headers).and_then(|cookie| signer.verified(cookie, now)), None);
     }
     let (login, dn) = (text.to_string(), text.to_string());
-    let login = LoginCookie { login, dn, role: Role::Viewer, ends: 1, password_version: Some(data.len() as u64) };
+    let login =
+        LoginCookie { login, dn, role: Role::Viewer, ends: 1, password_version: Some(data.len() as u64), nonce: 0 };
     let signed = signer.signed(&login);
     assert_eq!(signer.verified(&signed, now), Some(login));
     if let [position, byte, ..] = data {

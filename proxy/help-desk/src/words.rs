@@ -14,8 +14,7 @@ const DAY: u64 = 24 * HOUR;
 /// Enough for the DN of an ordinary account.
 const MAX_NAME_CHARACTERS: usize = 72;
 
-pub const MORE_MAY_BE_STOPPED: &str = "Some accounts that bindproxy has blocked after too many guesses may be \
-                                       missing from this list. Look up a user by name.";
+pub const NOT_RESPONDING: &str = "the directory server is not responding";
 pub const NOT_THE_CAUSE: &str =
     "These sources also send incorrect passwords, but are not known to have caused the lockout:";
 pub const NOBODY_IN_LIST: &str = "You entered several names. Either none of them has an account, or the directory \
@@ -61,6 +60,15 @@ pub fn length(seconds: u64) -> String {
         _ => (seconds / DAY, "day"),
     };
     counted(count, unit)
+}
+
+/// Writes a duration, rounded up to minutes, as in `23 minutes` and `1 day 2 hours`.
+pub fn exact_length(seconds: u64) -> String {
+    let seconds = seconds.div_ceil(MINUTE).saturating_mul(MINUTE);
+    let parts = [(seconds / DAY, "day"), (seconds % DAY / HOUR, "hour"), (seconds % HOUR / MINUTE, "minute")];
+    let parts: Vec<String> =
+        parts.into_iter().filter(|(count, _)| *count > 0).map(|(count, unit)| counted(count, unit)).collect();
+    if parts.is_empty() { counted(0, "minute") } else { parts.join(" ") }
 }
 
 pub fn capitalised(text: &str) -> String {
@@ -115,6 +123,7 @@ mod tests {
         assert_eq!([0, 999, 1_000, 12_408_000].map(number), ["0", "999", "1,000", "12,408,000"]);
         assert_eq!([1, 2].map(|count| counted(count, "person")), ["1 person", "2 people"]);
         assert_eq!([59, 60, 7_199, 3 * DAY].map(length), ["59 seconds", "1 minute", "1 hour", "3 days"]);
+        assert_eq!([1, 3_599, DAY - 5, DAY + 61].map(exact_length), ["1 minute", "1 hour", "1 day", "1 day 2 minutes"]);
         let longest = "é".repeat(MAX_NAME_CHARACTERS);
         assert_eq!(shortened(&longest), longest);
         assert_eq!(shortened(&"é".repeat(500)), format!("{longest}…"));

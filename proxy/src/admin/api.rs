@@ -13,6 +13,7 @@ use bindproxy_status::PodStatus;
 use crate::cluster::overview::RemovalError;
 use crate::cluster::peers::Awaited;
 use crate::config::SearchRule;
+use crate::spent_tokens::Token;
 
 /// Who has asked for a flush or a bypass.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +51,10 @@ pub trait AdminApi: Send + Sync {
     fn bypass(&self, length: Duration, expected: Vec<String>, by: Requester) -> Awaited<'_, ChangeReport>;
     /// Makes every member stop expecting the one with this name, or expect it again.
     fn remove_member(&self, name: String, is_removed: bool) -> Awaited<'_, Result<ChangeReport, RemovalError>>;
+    /// Tells the other members that a token of the status page is spent. Returns true if all have confirmed it.
+    fn share_spent(&self, _token: Token) -> Awaited<'_, bool> {
+        Box::pin(async { true })
+    }
     /// Connects to each upstream and relay target.
     fn check(&self) -> Awaited<'_, CheckReport>;
     /// Returns the counts of the last `days` days, today included, and the devices to work through.

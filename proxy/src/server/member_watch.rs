@@ -1,4 +1,5 @@
-//! Compares the members regularly, publishes the result, and keeps the members and the bypass across a restart.
+//! Compares the members regularly, publishes the result, and keeps the members, the bypass, and the sign-outs from the
+//! status page across a restart.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -8,6 +9,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::state_file::files;
@@ -18,9 +20,11 @@ use crate::config::{Config, read_bounded};
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
+const BYPASS_FILE: &str = "-bypass.json";
+const SPENT_TOKENS_FILE: &str = "-sign-outs.json";
 const TICK: Duration = Duration::from_millis(500);
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(5);
-/// Pods ask each other only for a bypass that they may have missed, which a new connection triggers anyway.
+/// Pods ask each other only for a bypass or sign-out that they may have missed, which a new connection triggers anyway.
 const INTERVAL_AMONG_PODS: Duration = Duration::from_secs(60);
 
 pub(super) struct MemberWatch {
@@ -39,10 +43,10 @@ struct SavedBypass {
 }
 
 impl MemberWatch {
-    /// Resumes a bypass that has not ended yet.
+    /// Resumes a bypass that has not ended yet, and restores the sign-outs.
     pub(super) fn open(shared: &Arc<Shared>, config: &Config) -> Arc<Self> {
-        let contents = bypass_file(config).and_then(|path| read_bounded(&path).ok()).unwrap_or_default();
-        let saved: SavedBypass = serde_json::from_slice(&contents).unwrap_or_default();
+        shared.spent_tokens.merge(read(config, SPENT_TOKENS_FILE), shared.clock.since_1970());
+        let saved: SavedBypass = read(config, BYPASS_FILE);
         let remaining = Duration::from_secs(saved.until).saturating_sub(shared.clock.since_1970());
         let order = BypassOrder { number: saved.number, remaining_milliseconds: remaining.as_millis() as u64 };
         shared.bypass.adopt(order, shared.clock.now());
@@ -89,7 +93,11 @@ impl MemberWatch {
             *saved = SavedBypass { number, until: if remaining_milliseconds == 0 { 0 } else { until.as_secs() } };
         }
         if number != 0 {
-            self.write(bypass_file(config), &*saved);
+            self.write(beside_state_file(config, BYPASS_FILE), &*saved);
+        }
+        let spent_tokens = self.shared.spent_tokens.list();
+        if !spent_tokens.is_empty() {
+            self.write(beside_state_file(config, SPENT_TOKENS_FILE), &spent_tokens);
         }
     }
 
@@ -106,8 +114,13 @@ impl MemberWatch {
     }
 }
 
-fn bypass_file(config: &Config) -> Option<PathBuf> {
+fn read<T: Default + DeserializeOwned>(config: &Config, suffix: &str) -> T {
+    let contents = beside_state_file(config, suffix).and_then(|path| read_bounded(&path).ok()).unwrap_or_default();
+    serde_json::from_slice(&contents).unwrap_or_default()
+}
+
+fn beside_state_file(config: &Config, suffix: &str) -> Option<PathBuf> {
     let mut path = config.cache.state_file.clone()?.into_os_string();
-    path.push("-bypass.json");
+    path.push(suffix);
     Some(path.into())
 }

@@ -7,10 +7,12 @@ use arc_swap::ArcSwap;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use bindproxy_help_desk::api::UpstreamReport;
+use bindproxy_help_desk::api::{StatusReport, UpstreamReport};
+use bindproxy_help_desk::words::NOT_RESPONDING;
 use maud::{Markup, html};
 
 use super::Connect;
+use super::sent_forms::SentForms;
 use super::view::forms;
 use super::view::frame::{Frame, Logins};
 use super::visitor::{Entrance, Visitor};
@@ -24,6 +26,7 @@ pub(super) struct Page {
     pub settings: Arc<ArcSwap<Settings>>,
     pub connect: Connect,
     pub entrance: Entrance,
+    pub sent_forms: SentForms,
 }
 
 pub(super) type ThisPage = State<Arc<Page>>;
@@ -57,12 +60,33 @@ impl Page {
 
     fn logins(&self, upstreams: &[UpstreamReport]) -> Logins {
         let settings = self.settings.load();
-        let serves =
-            settings.targets.iter().any(|target| target.state.is_healthy() && !target.state.has_recent_failure());
-        if serves || upstreams.is_empty() {
+        let responding = || settings.targets.iter().filter(|target| !self.is_silent(&target.name));
+        let serves = responding().any(|target| target.state.is_healthy() && !target.state.has_recent_failure());
+        if upstreams.is_empty() {
             return Logins::Work;
         }
-        if upstreams.iter().any(|upstream| upstream.up) { Logins::MayFail } else { Logins::Fail }
+        let has_silent = settings.targets.iter().any(|target| target.state.is_up() && self.is_silent(&target.name));
+        if serves && !has_silent {
+            Logins::Work
+        } else if upstreams.iter().any(|upstream| upstream.up) && responding().any(|target| target.state.is_up()) {
+            Logins::MayFail
+        } else {
+            Logins::Fail
+        }
+    }
+
+    fn is_silent(&self, server: &str) -> bool {
+        let shared = &self.entrance.shared;
+        shared.probes.is_silent(server, shared.clock.now())
+    }
+
+    /// Returns the status, with the servers that hang although the health checks have not noticed it yet.
+    pub(super) fn status(&self) -> StatusReport {
+        let mut status = self.api.status();
+        for upstream in status.upstreams.iter_mut().filter(|upstream| self.is_silent(&upstream.name)) {
+            upstream.last_error.get_or_insert_with(|| NOT_RESPONDING.to_owned());
+        }
+        status
     }
 
     pub(super) fn found(&self, title: &str, visitor: &Visitor, contents: &Markup) -> Response {
@@ -76,7 +100,7 @@ impl Page {
 
     /// Refuses a form that lacks the visitor's CSRF token, or that another site has sent.
     pub(super) fn refuse_form(&self) -> Response {
-        let text = "This form has expired or came from another site. Go back, reload the page, and try again.";
+        let text = "This form has expired or came from another site, so nothing was changed. Go back, reload the page, and try again.";
         self.shown(StatusCode::FORBIDDEN, "Not accepted", None, &forms::message("Not accepted", text))
     }
 }

@@ -6,8 +6,11 @@ use std::time::Duration;
 use axum::http::{HeaderMap, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
+
+use crate::spent_tokens::Token;
 
 /// The prefix makes browsers refuse the cookie from other hosts and over clear text.
 pub(super) const NAME: &str = "__Host-bindproxy";
@@ -36,6 +39,23 @@ pub struct LoginCookie {
     /// it showed neither, and in a cookie from a member of 0.2.0 or earlier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password_version: Option<u64>,
+    /// Random. Without it, a sign-in in the same second as an earlier one would get the cookie that was signed out.
+    /// Releases up to 0.9.0 do not set it.
+    #[serde(default)]
+    pub nonce: u64,
+}
+
+impl LoginCookie {
+    /// Returns the token that a sign-out spends.
+    pub fn token(&self) -> Token {
+        let hash = blake3::Hasher::new()
+            .update(&self.nonce.to_le_bytes())
+            .update(&self.ends.to_le_bytes())
+            .update(self.dn.as_bytes())
+            .finalize();
+        let [a, b, c, d, e, f, g, h, ..] = *hash.as_bytes();
+        Token { id: u64::from_le_bytes([a, b, c, d, e, f, g, h]), ends: self.ends }
+    }
 }
 
 /// Signs with the first key, and accepts the signatures of all, so that people stay signed in while the key is rotated.
@@ -43,20 +63,29 @@ pub struct Signer(pub Vec<Zeroizing<[u8; 32]>>);
 
 impl Signer {
     pub fn signed(&self, login: &LoginCookie) -> String {
-        // Writing text and numbers as JSON cannot fail.
-        let content = serde_json::to_vec(login).unwrap_or_default();
-        let signature = self.0.first().map(|key| signature(key, "pass", &content));
-        let signature = signature.as_ref().map_or(&[][..], |signature| signature.as_bytes());
-        format!("{}.{}", URL_SAFE_NO_PAD.encode(content), URL_SAFE_NO_PAD.encode(signature))
+        self.seal("pass", login)
     }
 
     /// Returns the login if it was signed here and is still valid at `now`, the time since 1970.
     pub fn verified(&self, text: &str, now: Duration) -> Option<LoginCookie> {
+        self.open::<LoginCookie>("pass", text).filter(|login| now.as_secs() < login.ends)
+    }
+
+    /// Returns `value` with its signature, as text for a cookie or a URL.
+    pub(super) fn seal(&self, purpose: &str, value: &impl Serialize) -> String {
+        // Writing text and numbers as JSON cannot fail.
+        let content = serde_json::to_vec(value).unwrap_or_default();
+        let signature = self.0.first().map(|key| signature(key, purpose, &content));
+        let signature = signature.as_ref().map_or(&[][..], |signature| signature.as_bytes());
+        format!("{}.{}", URL_SAFE_NO_PAD.encode(content), URL_SAFE_NO_PAD.encode(signature))
+    }
+
+    /// Returns the value that a member has sealed for this purpose.
+    pub(super) fn open<T: DeserializeOwned>(&self, purpose: &str, text: &str) -> Option<T> {
         let (content, signature) = text.split_once('.')?;
         let content = URL_SAFE_NO_PAD.decode(content).ok()?;
-        self.is_signed("pass", &content, signature).then_some(())?;
-        let login: LoginCookie = serde_json::from_slice(&content).ok()?;
-        (now.as_secs() < login.ends).then_some(login)
+        self.is_signed(purpose, &content, signature).then_some(())?;
+        serde_json::from_slice(&content).ok()
     }
 
     /// Returns the CSRF token for the forms of `owner`, which another site cannot know.
@@ -101,7 +130,7 @@ mod tests {
 
     fn login(role: Role) -> LoginCookie {
         let (login, dn) = ("jonas".to_owned(), "uid=jonas,dc=example".to_owned());
-        LoginCookie { login, dn, role, ends: 100, password_version: Some(u64::MAX) }
+        LoginCookie { login, dn, role, ends: 100, password_version: Some(u64::MAX), nonce: 0 }
     }
 
     #[test]

@@ -26,6 +26,31 @@ pub(super) fn path(next: &str, again: bool) -> String {
     format!("/status/login?next={next}{}", if again { "&again=true" } else { "" })
 }
 
+/// Returns the address of the login for a visitor whose session had ended when the form to clear failures arrived.
+pub(super) fn path_after_dropped_form(next: &str) -> String {
+    format!("{}&notice=notCleared", path(next, false))
+}
+
+/// What the sign-in form says about the request that led to it.
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum Notice {
+    NotCleared,
+    UnconfirmedSignOut,
+}
+
+impl Notice {
+    fn text(self) -> &'static str {
+        match self {
+            Self::NotCleared => "Your session had ended, so nothing was cleared. Sign in, and confirm again.",
+            Self::UnconfirmedSignOut => {
+                "This browser is signed out, but not every proxy has confirmed it. A copy of the session may still \
+                 work there."
+            }
+        }
+    }
+}
+
 /// Returns `next` if it is a path of this page, so that a link cannot lead people to another site after they signed in.
 pub fn own_path(next: &str) -> &str {
     let rest = next.strip_prefix(START).filter(|rest| rest.bytes().all(|byte| byte.is_ascii_graphic()));
@@ -38,6 +63,7 @@ pub(super) struct LoginQuery {
     next: String,
     #[serde(default)]
     again: bool,
+    notice: Option<Notice>,
 }
 
 pub(super) async fn form(State(page): ThisPage, Query(login_query): Query<LoginQuery>, headers: HeaderMap) -> Response {
@@ -52,7 +78,7 @@ pub(super) async fn form(State(page): ThisPage, Query(login_query): Query<LoginQ
         // from our own site, and carries the cookie.
         return forms::go_on(&path(next, true)).into_response();
     }
-    page.sign_in_form(StatusCode::OK, next, None)
+    page.sign_in_form(StatusCode::OK, next, "", login_query.notice.map(Notice::text))
 }
 
 /// Takes the place of the user in the CSRF token of the sign-in form, where there is no user yet.
@@ -83,7 +109,7 @@ pub(super) async fn log_in(
         Err(error) => {
             page.log(name, |name| tracing::info!(%name, %peer, %error, "a sign-in to the status page failed"));
             let (status, advice) = error.advice();
-            page.sign_in_form(status, next, Some(advice))
+            page.sign_in_form(status, next, name, Some(advice))
         }
     }
 }
@@ -102,10 +128,11 @@ enum LogInError {
 
 impl LogInError {
     /// Returns the status and the text for the person. An unknown account, a missing right and a wrong password get the
-    /// same text, so that it does not reveal which accounts exist or who works at the help desk.
+    /// same text, so that it does not reveal which accounts exist or who works at the help desk. So does a throttled
+    /// password, or the text would tell an attacker which guesses the directory has checked.
     fn advice(&self) -> (StatusCode, &'static str) {
-        const WRONG: &str =
-            "That did not work. Check the name and password. Only authorized accounts can view this page.";
+        const WRONG: &str = "That did not work. Check the name and password, and try again in a few seconds: after typos, even the \
+             correct password can be rejected once. Only authorized accounts can view this page.";
         const DOWN: &str =
             "The directory is not responding, so you cannot sign in now. Notify the directory administrators.";
         match self {
@@ -122,9 +149,9 @@ impl LogInError {
 }
 
 impl Page {
-    fn sign_in_form(&self, status: StatusCode, next: &str, error: Option<&str>) -> Response {
+    fn sign_in_form(&self, status: StatusCode, next: &str, name: &str, error: Option<&str>) -> Response {
         let token = self.entrance.signer().form_token(SIGN_IN_FORM);
-        self.shown(status, "Sign in", None, &forms::sign_in(next, &token, error))
+        self.shown(status, "Sign in", None, &forms::sign_in(next, name, &token, error))
     }
 
     /// Returns the cookie for somebody whose password is right.
@@ -167,7 +194,14 @@ pub(super) async fn log_out(
     if !visitor.has_sent(&form.token) {
         return page.refuse_form();
     }
-    ([sign_out()], Redirect::to("/status/login")).into_response()
+    let mut next = "/status/login";
+    if let Some(session) = visitor.session {
+        page.entrance.shared.spent_tokens.spend(session, page.now());
+        if !page.api.share_spent(session).await {
+            next = "/status/login?notice=unconfirmedSignOut";
+        }
+    }
+    ([sign_out()], Redirect::to(next)).into_response()
 }
 
 #[cfg(test)]

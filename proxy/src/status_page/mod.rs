@@ -1,11 +1,14 @@
 //! The status page, on which the help desk sees why somebody cannot log in. It has an address and a login of its own.
 
 mod authorization;
+mod clear;
 mod context;
 pub mod cookie;
 pub mod login;
 mod people;
+mod receipt;
 mod routes;
+mod sent_forms;
 mod sign_in;
 mod view;
 mod visitor;
@@ -19,6 +22,7 @@ use arc_swap::ArcSwap;
 use tokio::net::{TcpListener, UnixStream};
 
 use self::people::People;
+use self::sent_forms::SentForms;
 use self::visitor::Entrance;
 use crate::admin::api::AdminApi;
 use crate::admin::connections::{self, Site};
@@ -40,9 +44,15 @@ impl StatusPage {
     pub async fn serve(self, listener: TcpListener, shutdown: impl Future) {
         let Self { api, shared, settings, connect } = self;
         let clock = shared.clock;
-        let people = People { settings: settings.clone(), dialer: shared.dialer.clone() };
+        let people = People { settings: settings.clone(), shared: shared.clone() };
         let tls = settings.clone();
-        let page = context::Page { api, settings, connect, entrance: Entrance { shared, people } };
+        let page = context::Page {
+            api,
+            settings,
+            connect,
+            entrance: Entrance { shared, people },
+            sent_forms: SentForms::default(),
+        };
         let site = Site {
             name: "status page",
             router: routes::router(Arc::new(page)),

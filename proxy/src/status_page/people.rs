@@ -1,7 +1,6 @@
 //! Finds the accounts of visitors in the directory, and their rights on the page.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bindproxy_core::account::people::{People as Names, Person};
@@ -13,11 +12,8 @@ use super::cookie::Role;
 use crate::admin::answers::directory_lookup::DirectoryLookup;
 use crate::codec::search::{Filter, FilterError, Search};
 use crate::config::StatusPageLogin;
-use crate::upstream::connection::connect::Dialer;
+use crate::worker::Shared;
 use crate::worker::settings::Settings;
-
-/// Time limit for a search.
-const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Error)]
 pub(super) enum PeopleError {
@@ -29,7 +25,7 @@ pub(super) enum PeopleError {
 
 pub(super) struct People {
     pub settings: Arc<ArcSwap<Settings>>,
-    pub dialer: Arc<Dialer>,
+    pub shared: Arc<Shared>,
 }
 
 impl People {
@@ -65,7 +61,6 @@ impl People {
     }
 
     fn directory_lookup(&self) -> DirectoryLookup {
-        let targets = self.settings.load().targets.clone();
-        DirectoryLookup { dialer: self.dialer.clone(), targets, limit: SEARCH_TIMEOUT }
+        DirectoryLookup::new(&self.shared, self.settings.load().targets.clone())
     }
 }

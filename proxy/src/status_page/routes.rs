@@ -2,25 +2,24 @@
 
 use std::sync::Arc;
 
+use axum::Router;
 use axum::extract::{DefaultBodyLimit, Extension, Query, Request, State};
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
-use axum::{Form, Router};
 use bindproxy_core::stats::days::MAX_DAYS;
-use bindproxy_help_desk::api::FlushRequest;
+use bindproxy_help_desk::api::{Offenders, Report};
 use bindproxy_help_desk::text;
 use serde::Deserialize;
 
 use super::context::{Page, ThisPage};
-use super::cookie::Role;
-use super::login;
+use super::receipt::Receipt;
 use super::view::frame::{content_security_policy, document};
-use super::view::overview::{Overview, unknown};
+use super::view::overview::Overview;
 use super::view::{devices, forms, health, locked};
 use super::visitor::{Refused, Visitor, sign_out};
-use crate::admin::Requester;
+use super::{clear, login};
 use crate::admin::auth::{Local, Peer};
 use crate::admin::connections::Denied;
 use crate::refusal::Denial;
@@ -47,7 +46,7 @@ pub(super) fn router(page: Arc<Page>) -> Router {
         .route("/status/locked", get(locked_out))
         .route("/status/safety", get(safety))
         .route("/status/report.csv", get(report))
-        .route("/status/forget", get(ask_to_forget).post(forget))
+        .route(clear::PATH, get(clear::ask).post(clear::confirm))
         .route("/status/logout", post(login::log_out))
         .route_layer(from_fn_with_state(page.clone(), require_visitor))
         .route("/status/login", get(login::form).post(login::log_in))
@@ -55,6 +54,7 @@ pub(super) fn router(page: Arc<Page>) -> Router {
         .route("/", get(|| async { Redirect::to("/status") }))
         .fallback(no_such_page)
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
+        .layer(from_fn_with_state(page.clone(), explain_bad_requests))
         .layer(from_fn_with_state(page.clone(), refuse_cross_site_forms))
         .layer(from_fn(move |request, next| with_headers(headers.clone(), request, next)))
         .with_state(page)
@@ -92,6 +92,12 @@ async fn require_visitor(
         Err(Refused::SignIn) => to_sign_in(&request).into_response(),
         // With the cookie, the form would take the person for signed in, and lead back here.
         Err(Refused::PasswordChanged) => ([sign_out()], to_sign_in(&request)).into_response(),
+        Err(refused @ Refused::Starting) => page.shown(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "Starting",
+            None,
+            &forms::message("Starting", &refused.to_string()),
+        ),
         Err(refused) => {
             let message = forms::message("You cannot see this page", &refused.to_string());
             let mut answer = page.shown(StatusCode::FORBIDDEN, "Not allowed", None, &message);
@@ -106,36 +112,51 @@ async fn require_visitor(
 }
 
 fn to_sign_in(request: &Request) -> Redirect {
-    let wanted = request.uri().path_and_query().filter(|_| request.method() == Method::GET);
-    Redirect::to(&login::path(wanted.map_or(login::START, |wanted| wanted.as_str()), false))
+    let wanted = request.uri().path_and_query().map_or(login::START, |wanted| wanted.as_str());
+    Redirect::to(&match (request.method(), request.uri().path()) {
+        (&Method::GET, _) => login::path(wanted, false),
+        (_, clear::PATH) if request.uri().query().is_some() => login::path_after_dropped_form(wanted),
+        (_, clear::PATH) => login::path_after_dropped_form(login::START),
+        _ => login::path(login::START, false),
+    })
 }
 
-#[derive(Deserialize)]
-struct NameParameter {
-    #[serde(default)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Asked {
     name: String,
+    receipt: String,
 }
 
 async fn overview(
     State(page): ThisPage,
     Extension(visitor): Extension<Visitor>,
-    Query(asked): Query<NameParameter>,
+    Query(asked): Query<Asked>,
 ) -> Response {
     let name = asked.name.trim();
     let explain = async { if name.is_empty() { None } else { Some(page.api.explain(name.to_owned()).await) } };
     let (explained, locked, mut report, sprays) =
         tokio::join!(explain, page.api.locked(), page.api.report(DEFAULT_REPORT_DAYS), page.api.sprays());
-    let (status, pod, spraying) = (page.api.status(), page.api.pod_status(), health::Spraying::of(&sprays));
-    let offenders = std::mem::take(&mut report.devices);
-    let overview = Overview { name, explained, locked, offenders, status, pod, spraying, report, now: page.now() };
+    let (status, pod, spraying) = (page.status(), page.api.pod_status(), health::Spraying::of(&sprays));
+    let offenders = take_devices(&mut report);
+    let receipt = Receipt::opened(&asked.receipt, name, &page.entrance.signer());
+    let overview =
+        Overview { name, explained, receipt, locked, offenders, status, pod, spraying, report, now: page.now() };
     let (title, contents) = overview.page(&visitor);
     page.shown(StatusCode::OK, &title, Some(&visitor), &contents)
 }
 
 async fn people(State(page): ThisPage, Extension(visitor): Extension<Visitor>) -> Response {
     const TITLE: &str = "Which accounts receive old passwords or guesses?";
-    let offenders = page.api.report(DEFAULT_REPORT_DAYS).await.devices;
-    page.found(TITLE, &visitor, &devices::people(&offenders, TITLE, None))
+    let offenders = take_devices(&mut page.api.report(DEFAULT_REPORT_DAYS).await);
+    page.found(TITLE, &visitor, &devices::people(&offenders, TITLE, None, page.now()))
+}
+
+/// Returns the devices of a report, with the time since which they count.
+fn take_devices(report: &mut Report) -> Offenders {
+    let mut devices = std::mem::take(&mut report.devices);
+    devices.counted_since = devices.counted_since.or_else(|| report.counted_since.clone());
+    devices
 }
 
 async fn locked_out(State(page): ThisPage, Extension(visitor): Extension<Visitor>) -> Response {
@@ -146,12 +167,15 @@ async fn locked_out(State(page): ThisPage, Extension(visitor): Extension<Visitor
 
 #[derive(Deserialize)]
 struct Days {
-    days: Option<u32>,
+    days: Option<String>,
 }
 
 /// Returns the devices to work through, for a spreadsheet.
 async fn report(State(page): ThisPage, Query(Days { days }): Query<Days>) -> Response {
-    let report = page.api.report(days.unwrap_or(DEFAULT_REPORT_DAYS).clamp(1, MAX_DAYS as u32)).await;
+    let Ok(days) = days.map_or(Ok(DEFAULT_REPORT_DAYS), |days| days.parse()) else {
+        return page.bad_request(StatusCode::BAD_REQUEST, &format!("Set days to a whole number from 1 to {MAX_DAYS}."));
+    };
+    let report = page.api.report(days.clamp(1, MAX_DAYS as u32)).await;
     let headers = [
         (header::CONTENT_TYPE, "text/csv; charset=utf-8; header=present"),
         (header::CONTENT_DISPOSITION, "attachment; filename=\"bindproxy-report.csv\""),
@@ -164,58 +188,20 @@ async fn safety(State(page): ThisPage, Extension(visitor): Extension<Visitor>) -
     page.found("Can an old password lock a user out?", &visitor, &health::arithmetic(&page.api.pod_status()))
 }
 
-async fn ask_to_forget(
-    State(page): ThisPage,
-    Extension(visitor): Extension<Visitor>,
-    Query(asked): Query<NameParameter>,
-) -> Response {
-    if visitor.role < Role::Flusher {
-        return page.may_not_forget(&visitor);
+/// Replaces the plain text with which the framework rejects a parameter, a form, or a method.
+async fn explain_bad_requests(State(page): ThisPage, request: Request, next: Next) -> Response {
+    let response = next.run(request).await;
+    let is_page =
+        response.headers().get(header::CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(b"text/html"));
+    if is_page || !response.status().is_client_error() {
+        return response;
     }
-    page.found("Clear cached failures?", &visitor, &forms::forget(&asked.name, &visitor))
-}
-
-#[derive(Deserialize)]
-struct Forget {
-    name: String,
-    #[serde(default)]
-    token: String,
-}
-
-async fn forget(
-    State(page): ThisPage,
-    Extension(visitor): Extension<Visitor>,
-    Extension(Peer(peer)): Extension<Peer>,
-    Form(form): Form<Forget>,
-) -> Response {
-    if visitor.role < Role::Flusher {
-        return page.may_not_forget(&visitor);
-    }
-    if !visitor.has_sent(&form.token) {
-        return page.refuse_form();
-    }
-    let by = Requester { login: visitor.login.clone(), address: peer.ip() };
-    let report = match page.api.flush(FlushRequest::Name(form.name.clone()), by).await {
-        Ok(report) => report,
-        Err(unresolved) => {
-            let (title, contents) = unknown(&form.name, &unresolved);
-            return page.found(&title, &visitor, &contents);
-        }
-    };
-    if let Some(sentence) = &report.no_match {
-        return page.found("Nothing to clear", &visitor, &forms::message("Nothing to clear", sentence));
-    }
-    page.log(&form.name, |name| {
-        tracing::info!(%name, by = visitor.login.as_deref(), "cached failures cleared from the status page");
-    });
-    page.found("Cleared", &visitor, &forms::forgotten(&form.name, &report))
+    page.bad_request(response.status(), "The address or the form has a value that this page does not accept.")
 }
 
 impl Page {
-    fn may_not_forget(&self, visitor: &Visitor) -> Response {
-        let text = "Your account can view this page, but is not allowed to clear cached failures.";
-        let message = forms::message("Not allowed", text);
-        self.shown(StatusCode::FORBIDDEN, "Not allowed", Some(visitor), &message)
+    fn bad_request(&self, status: StatusCode, text: &str) -> Response {
+        self.shown(status, "Invalid request", None, &forms::message("Invalid request", text))
     }
 }
 

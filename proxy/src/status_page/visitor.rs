@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
+use rand::RngExt as _;
 use thiserror::Error;
 
 use super::authorization::{Authorization, Rights};
@@ -12,6 +13,7 @@ use super::people::{People, PeopleError};
 use crate::admin::auth::has_local_host;
 use crate::admin::local_user::is_root_or_own_user;
 use crate::config::{Cidr, ProxyLogin, StatusPage};
+use crate::spent_tokens::Token;
 use crate::worker::Shared;
 
 /// Somebody who may see the page.
@@ -21,7 +23,8 @@ pub(super) struct Visitor {
     pub login: Option<String>,
     pub role: Role,
     pub form_token: String,
-    pub can_sign_out: bool,
+    /// `None` for a visitor who has not signed in here, and so cannot sign out.
+    pub session: Option<Token>,
 }
 
 impl Visitor {
@@ -38,6 +41,8 @@ pub(super) enum Refused {
     SignIn,
     #[error("Your password was changed, so you have to sign in again.")]
     PasswordChanged,
+    #[error("This proxy is still starting. Try again in a moment.")]
+    Starting,
     #[error("You have to sign in at the reverse proxy in front of this page.")]
     SignInElsewhere,
     #[error(
@@ -73,11 +78,11 @@ impl Entrance {
         headers: &HeaderMap,
     ) -> Result<Visitor, Refused> {
         let signer = self.signer();
-        let visitor = |login: Option<String>, role, owner: &str, can_sign_out| Visitor {
+        let visitor = |login: Option<String>, role, owner: &str, session| Visitor {
             login,
             role,
             form_token: signer.form_token(owner),
-            can_sign_out,
+            session,
         };
         if let Some(login) = page.proxy_login.as_ref().and_then(|proxy| forwarded_login(proxy, peer, headers)) {
             let role = match &page.login {
@@ -87,12 +92,16 @@ impl Entrance {
                     rights(self.people.authorization(&person.dn, groups).await?)?.role
                 }
             };
-            return Ok(visitor(Some(login.clone()), role, &login, false));
+            return Ok(visitor(Some(login.clone()), role, &login, None));
         }
         match (&page.login, &page.proxy_login) {
             (Some(groups), _) => {
                 let cookie = cookie::find(headers).ok_or(Refused::SignIn)?;
-                let signed = signer.verified(cookie, self.shared.clock.since_1970()).ok_or(Refused::SignIn)?;
+                let signed = self.session(cookie).ok_or(Refused::SignIn)?;
+                // A member learns of the sign-outs at the others just before it opens its listeners.
+                if self.shared.gate.cluster().is_some() && !self.shared.status.started() {
+                    return Err(Refused::Starting);
+                }
                 let role = match self.people.authorization(&signed.dn, groups).await {
                     Ok(authorization) => {
                         let rights = rights(authorization)?;
@@ -106,12 +115,12 @@ impl Entrance {
                     // needs the page most.
                     Err(_) => signed.role,
                 };
-                Ok(visitor(Some(signed.login), role, cookie, true))
+                Ok(visitor(Some(signed.login.clone()), role, cookie, Some(signed.token())))
             }
             (None, Some(_)) => Err(Refused::SignInElsewhere),
             // The configuration allows this only on a loopback address.
             (None, None) if !has_local_host(headers) => Err(Refused::ForeignHost),
-            (None, None) if is_root_or_own_user(peer, local).await => Ok(visitor(None, Role::Flusher, "", false)),
+            (None, None) if is_root_or_own_user(peer, local).await => Ok(visitor(None, Role::Flusher, "", None)),
             (None, None) => Err(Refused::OtherUser),
         }
     }
@@ -122,9 +131,12 @@ impl Entrance {
     }
 
     pub(super) fn is_signed_in(&self, headers: &HeaderMap) -> bool {
-        cookie::find(headers)
-            .and_then(|cookie| self.signer().verified(cookie, self.shared.clock.since_1970()))
-            .is_some()
+        cookie::find(headers).and_then(|cookie| self.session(cookie)).is_some()
+    }
+
+    fn session(&self, cookie: &str) -> Option<LoginCookie> {
+        let signed = self.signer().verified(cookie, self.shared.clock.since_1970())?;
+        (!self.shared.spent_tokens.may_be_spent(signed.token())).then_some(signed)
     }
 
     /// Returns the header that signs somebody in.
@@ -137,8 +149,14 @@ impl Entrance {
     ) -> (HeaderName, HeaderValue) {
         let Rights { role, password_version } = rights;
         let ends = self.shared.clock.since_1970() + page.session_seconds.duration();
-        let cookie =
-            LoginCookie { login: login.to_owned(), dn: dn.to_owned(), role, ends: ends.as_secs(), password_version };
+        let cookie = LoginCookie {
+            login: login.to_owned(),
+            dn: dn.to_owned(),
+            role,
+            ends: ends.as_secs(),
+            password_version,
+            nonce: rand::rng().random(),
+        };
         set_cookie(&self.signer().signed(&cookie), page.session_seconds.0)
     }
 }

@@ -25,6 +25,7 @@ pub(crate) mod safety;
 pub mod select;
 pub mod server;
 pub(crate) mod shared;
+pub(crate) mod silence;
 pub(crate) mod succession;
 pub(crate) mod survey_rounds;
 pub(crate) mod targets;

@@ -38,6 +38,7 @@ use crate::config::Config;
 use crate::gate::Gate;
 use crate::metrics::Metrics;
 use crate::search_cache::{SearchCache, Surroundings};
+use crate::spent_tokens::SpentTokens;
 use crate::statistics::Statistics;
 use crate::status::{Heartbeat, Status};
 use crate::tls::HandshakeScheduler;
@@ -45,6 +46,7 @@ use crate::upstream::connection::connect::Dialer;
 use crate::upstream::groups::Groups;
 use crate::upstream::pool::{Pool, ReclaimRequest};
 use crate::upstream::safety::Circumstances;
+use crate::upstream::silence::Probes;
 
 /// Size of the read buffer in bytes. It also limits how much of an answer one pass forwards.
 pub const READ_BYTES: usize = 64 * 1024;
@@ -61,8 +63,10 @@ pub struct Shared {
     pub metrics: Arc<Metrics>,
     pub status: Arc<Status>,
     pub dialer: Arc<Dialer>,
+    pub(crate) probes: Arc<Probes>,
     pub retirement: Retirement,
     pub bypass: Bypass,
+    pub spent_tokens: SpentTokens,
     pub overview: Arc<Overview>,
     pub(crate) access_log: Arc<Queues>,
     pub(crate) logged_in_requests: Arc<RequestBudget>,
@@ -130,6 +134,7 @@ impl Shared {
         Arc::new(Self {
             clock,
             bypass: Bypass::default(),
+            spent_tokens: SpentTokens::default(),
             overview: Arc::default(),
             statistics: Statistics::new(gate.clone()),
             searches: SearchCache::new(Box::new(gate.clone()), metrics.search_cache()),
@@ -138,6 +143,7 @@ impl Shared {
             metrics,
             status: Arc::new(Status::new(clock.now())),
             dialer: Arc::new(Dialer::new(clock)),
+            probes: Arc::default(),
             retirement: Retirement::new(rand::rng().random_range(0.0..1.0)),
             logged_in_requests: RequestBudget::new(LOGGED_IN_BYTES),
             unauthenticated_requests: RequestBudget::new(UNAUTHENTICATED_BYTES),

@@ -37,8 +37,8 @@ fn explain_admits_that_it_cannot_see_a_lock_without_reading_accounts() {
     let dn = slapd.add_user("told-unread", "right");
     lock_by_guesses(slapd, &proxy, &dn, &dn);
     let said = about_refused(slapd, &proxy, &dn);
-    let unknown = "It is not known if the user is locked out, because `directory` is not set";
-    assert!(said.starts_with("Someone is trying") && said.contains(unknown), "{said}");
+    assert!(said.starts_with("It is not known if") && said.contains("because `directory` is not set"), "{said}");
+    assert!(said.ends_with("Someone is trying different passwords."), "{said}");
     assert!(run(&proxy, &["flush", "unread"]).starts_with("No failure is cached for the name unread. A partial name"));
     assert!(run(&proxy, &["flush", "Her Name"]).contains("The name could not be looked up in a directory"));
     assert!(run(&proxy, &["flush", "told-unread"]).contains("3 entries"));

@@ -104,7 +104,12 @@ fn a_flush_lets_a_newcomer_in_and_the_account_is_named() {
     assert_eq!((slapd.binds(&newcomer), hits(&report(&proxy)).len()), (0, 0));
     assert_eq!(proxy.metric("bindproxy_binds_total", &[("decision", "spray_refused")]), 5.0);
     let said = command(&proxy, &["explain", "u102"]);
-    assert!(said.starts_with("A password was rejected because it failed for many other accounts."), "{said}");
+    assert!(
+        said.starts_with(
+            "x may not be able to log in. A password was rejected because it failed for many other accounts"
+        ),
+        "{said}"
+    );
     assert!(said.contains("(flush)") && ask(&proxy, "u102").1.get("canLogIn").is_none(), "{said}");
 
     command(&proxy, &["flush", "u102"]);

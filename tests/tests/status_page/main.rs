@@ -2,10 +2,17 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
 
+mod blocks;
+mod desk;
+mod devices;
 mod elsewhere;
+mod hanging;
 mod keyboard;
+mod names;
 mod rights;
+mod samba;
 mod sessions;
+mod sign_out;
 mod spraying;
 mod visitor;
 mod warnings;

@@ -33,7 +33,7 @@ fn only_some_may_read_and_only_some_may_forget() {
     assert_eq!((forget("", &[]), forget(&token, &[])), (403, 403), "without a token, and with that of somebody else");
     let token = flusher.token("/status/forget?name=alice-rights");
     assert_eq!(forget(&token, &["Sec-Fetch-Site: cross-site"]), 403);
-    assert_eq!(forget(&token, &[]), 200);
+    assert_eq!(forget(&token, &[]), 303);
 }
 
 #[test]
@@ -92,5 +92,5 @@ fn without_a_login_only_this_host_may_use_the_page() {
     assert_eq!(visitor.ask("/status", &[], &["Host: evil.example"]).0, 403, "DNS rebinding");
     let token = visitor.token("/status/forget?name=alice-local");
     let forget = |token: &str| visitor.ask("/status/forget", &[("name", "alice-local"), ("token", token)], &[]).0;
-    assert_eq!((forget(""), forget(&token)), (403, 200));
+    assert_eq!((forget(""), forget(&token)), (403, 303));
 }

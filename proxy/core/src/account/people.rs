@@ -133,9 +133,11 @@ impl People {
     /// Returns the owner of an entry.
     pub fn person(&self, entry: &Entry) -> Person {
         let text = |attribute: &String| entry.text(attribute).map(str::to_owned);
+        let login = self.name_attributes.iter().find_map(text).unwrap_or_else(|| login_of(&entry.dn).into_owned());
+        let common_name = entry.text("cn").filter(|name| !name.eq_ignore_ascii_case(&login));
         Person {
-            login: self.name_attributes.iter().find_map(text).unwrap_or_else(|| login_of(&entry.dn).into_owned()),
-            display_name: text(&self.display_name_attribute),
+            display_name: text(&self.display_name_attribute).or_else(|| common_name.map(str::to_owned)),
+            login,
             mail: entry.text("mail").map(str::to_owned),
             dn: entry.dn.clone(),
         }
@@ -157,7 +159,7 @@ impl People {
 
     fn attributes(&self, directory: &Directory) -> Vec<String> {
         let mut attributes = names(&read::attributes(directory.kind));
-        attributes.push("mail".to_owned());
+        attributes.extend(names(&["mail", "cn"]));
         if directory.kind.takes_login_names() {
             attributes.extend(names(OTHER_NAMES));
         }

@@ -15,6 +15,7 @@ use super::unprotected::UnprotectedAttempt;
 use crate::account::decide::Retention;
 use crate::account::invisible::Sign;
 use crate::account::{AccountId, ClockSample};
+use crate::stats::lock_sightings::BindAtLock;
 use crate::store::{
     BindCache, Conclusion, Credential, LdapVersion, NameKey, Outcome, Release, Settled, StoreEffect, Verdict,
     VerdictClass,
@@ -199,6 +200,8 @@ pub struct BindOutcome {
     pub is_idle_lock: bool,
     /// True if the password is taken for one of the wrong ones that have locked the account, whatever the answer means.
     pub has_helped_to_lock: bool,
+    /// Set if the account was locked after the bind.
+    pub at_lock: Option<BindAtLock>,
     /// The time that the directory has written for the failure, if the reads around it came from one server.
     pub clock_sample: Option<ClockSample>,
     /// Set if only the answer has shown that the bind put its account at risk.
@@ -220,6 +223,7 @@ impl BindOutcome {
             has_locked: false,
             is_idle_lock: false,
             has_helped_to_lock: false,
+            at_lock: None,
             clock_sample: None,
             unprotected: None,
             invisible: None,

@@ -3,9 +3,11 @@
 
 pub mod continuity;
 pub mod days;
+mod early_attempts;
 pub mod events;
 mod failed;
 pub mod joint;
+pub mod lock_sightings;
 pub mod lockouts;
 pub mod obstacles;
 pub mod offenders;

@@ -41,6 +41,10 @@ pub struct BlockedBind {
     pub source: Source,
     pub obstacle: Obstacle,
     pub at: Tick,
+    /// The binds that the guess limit has rejected.
+    pub stopped: u64,
+    /// The forwarded binds that the directory has not counted, because the account was already locked.
+    pub uncounted: u64,
     /// The last refusal that has proved the password right, as `data 532` does. The store has it as a login.
     pub right_password_at: Option<Tick>,
 }
@@ -51,7 +55,9 @@ pub struct BlockedBinds(BTreeMap<(NameKey, Source), BlockedBind>);
 
 impl BlockedBinds {
     pub fn record(&mut self, key: NameKey, name: &[u8], source: Source, obstacle: Obstacle, now: Tick) {
+        let stopped = u64::from(obstacle == Obstacle::Stopped);
         if let Some(known) = self.0.get_mut(&(key, source)) {
+            known.stopped += stopped;
             known.obstacle = obstacle;
             known.at = now;
             return;
@@ -62,14 +68,39 @@ impl BlockedBinds {
             self.0.retain(|_, bind| bind.at > median);
         }
         let name = name[..name.len().min(MAX_NAME)].into();
-        self.0.insert((key, source), BlockedBind { key, name, source, obstacle, at: now, right_password_at: None });
+        self.0.insert(
+            (key, source),
+            BlockedBind { key, name, source, obstacle, at: now, stopped, uncounted: 0, right_password_at: None },
+        );
+    }
+
+    /// Notes a forwarded bind that has only met a lockout.
+    pub fn note_uncounted(&mut self, key: NameKey, name: &[u8], source: Source, now: Tick) {
+        self.renew(key, name, source, Obstacle::Locked, now, |known| known.uncounted += 1);
     }
 
     /// Notes that the last refusal of this name and source has proved the password right.
     pub fn note_right_password(&mut self, key: NameKey, name: &[u8], source: Source, now: Tick) {
-        let obstacle = self.0.get(&(key, source)).map_or(Obstacle::Unknown, |known| known.obstacle);
-        self.record(key, name, source, obstacle, now);
-        self.0.entry((key, source)).and_modify(|known| known.right_password_at = Some(now));
+        self.renew(key, name, source, Obstacle::Unknown, now, |known| known.right_password_at = Some(now));
+    }
+
+    /// Changes the entry of a name and source. `obstacle` is that of a new one.
+    fn renew(
+        &mut self,
+        key: NameKey,
+        name: &[u8],
+        source: Source,
+        obstacle: Obstacle,
+        now: Tick,
+        change: impl FnOnce(&mut BlockedBind),
+    ) {
+        if !self.0.contains_key(&(key, source)) {
+            self.record(key, name, source, obstacle, now);
+        }
+        if let Some(known) = self.0.get_mut(&(key, source)) {
+            known.at = now;
+            change(known);
+        }
     }
 
     /// Drops those that are older than a day.

@@ -13,6 +13,8 @@ pub struct PasswordCounter([u64; 3]);
 
 impl PasswordCounter {
     pub const NONE: Self = Self([0; _]);
+    /// Up to this number of passwords, [`Self::number`] is never too high and rarely too low.
+    pub const EXACT_UP_TO: u32 = 7;
 
     #[inline]
     pub fn one(digest: &Digest) -> Self {

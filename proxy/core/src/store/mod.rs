@@ -7,6 +7,7 @@
 //!
 //! The cache goes by the name in the bind. What is known about an account under all of its names is in [`record`].
 
+mod accepted;
 mod accounts;
 mod cache;
 mod effect;
@@ -51,6 +52,8 @@ mod unknown_changes;
 pub mod verdict;
 mod without_secrets;
 
+pub(crate) use accepted::USUAL_ANSWER_TIME;
+pub use accepted::{AcceptedPassword, PasswordTrace};
 pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS_PER_SHARD};
 pub use effect::{Delivery, NotRecorded, PurgeCause, StoreEffect};
 pub use entries::StoredFailure;

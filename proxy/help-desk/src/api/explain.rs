@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use super::account::{AccountReport, DirectoryReport};
 use super::elsewhere::Elsewhere;
-use super::offenders::Offender;
+use super::offenders::{Offender, is_zero};
 use super::origin::Origin;
 use super::stop::StopReport;
+use crate::words::counted;
 
 /// The people who match a part of a name, or are in a list. Empty for a list in which nobody was found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,6 +18,9 @@ pub struct People {
     pub people: Vec<Person>,
     /// True if there are more.
     pub truncated: bool,
+    /// True if nobody matches the text, and these people match only some of its words.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub suggested: bool,
 }
 
 /// Everything that is known about a name.
@@ -130,6 +134,31 @@ pub struct LockedAccounts {
     /// True if `stopped` may be incomplete.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub more_stopped: bool,
+    /// The number of blocked accounts that `stopped` lacks, for example because a restart has lost their names.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub unlisted_stopped: u64,
+}
+
+impl LockedAccounts {
+    /// Returns true if the lists are complete, and empty.
+    pub fn has_no_one(&self) -> bool {
+        let Self { accounts, truncated, truncated_by: _, error, stopped, more_stopped, unlisted_stopped: _ } = self;
+        accounts.is_empty() && stopped.is_empty() && error.is_none() && !truncated && !more_stopped
+    }
+
+    /// Says which blocked accounts the list lacks.
+    pub fn missing_blocks(&self) -> Option<String> {
+        let missing = match self.unlisted_stopped {
+            0 if !self.more_stopped => return None,
+            0 => "Some accounts that bindproxy has blocked after too many guesses may be missing from this list"
+                .to_owned(),
+            count => format!(
+                "After too many guesses, bindproxy has blocked {} that it cannot name here",
+                counted(count, "account")
+            ),
+        };
+        Some(format!("{missing}. Look up a user by name."))
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

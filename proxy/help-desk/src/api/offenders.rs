@@ -37,6 +37,9 @@ pub struct Offender {
     /// earlier do not count it.
     #[serde(default)]
     pub held_back: u64,
+    /// Binds that were rejected because the source was blocked. They are not part of `suppressed`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub blocked: u64,
     /// By how much `suppressed` may be too high. It is too low only if a full table has lost an address of an application.
     #[serde(default)]
     pub overcount: u64,
@@ -46,6 +49,9 @@ pub struct Offender {
     /// The part of `forwarded` that the directory refused for another reason than the password, such as a lock.
     #[serde(default)]
     pub barred: u64,
+    /// The part of `forwarded` that was certainly sent after the account was locked. Only the sentences use it.
+    #[serde(skip)]
+    pub uncounted: u64,
     /// The approximate number of different passwords. 0 if all members that answered have an earlier version.
     #[serde(default)]
     pub passwords: u32,
@@ -142,6 +148,8 @@ impl Offender {
         }
         self.suppressed = self.suppressed.saturating_add(other.suppressed);
         self.held_back = self.held_back.saturating_add(other.held_back);
+        self.blocked = self.blocked.saturating_add(other.blocked);
+        self.uncounted = self.uncounted.saturating_add(other.uncounted);
         self.barred = self.barred.saturating_add(other.barred);
         self.overcount = self.overcount.saturating_add(other.overcount);
         self.forwarded = self.forwarded.saturating_add(other.forwarded);
@@ -163,6 +171,11 @@ impl Offender {
         self.suppressed.saturating_sub(self.overcount)
     }
 
+    /// Returns the binds that the proxy has certainly rejected itself, also during a block.
+    pub fn certainly_rejected(&self) -> u64 {
+        self.certainly_suppressed().saturating_add(self.blocked)
+    }
+
     /// Returns the failed binds that certainly came from this device.
     pub fn certain_failures(&self) -> u64 {
         self.certainly_suppressed().saturating_add(self.forwarded)
@@ -170,7 +183,12 @@ impl Offender {
 
     /// Returns the failed binds whose password the directory has checked. Only they count towards a lock.
     pub fn checked_failures(&self) -> u64 {
-        self.forwarded.saturating_sub(self.barred)
+        self.forwarded.saturating_sub(self.barred.max(self.uncounted))
+    }
+
+    /// Returns the failed binds that the directory may have counted.
+    pub fn countable_failures(&self) -> u64 {
+        self.forwarded.saturating_sub(self.uncounted)
     }
 
     /// Returns the number of different passwords that the directory has found wrong.
@@ -189,7 +207,9 @@ impl Offender {
     }
 
     pub(super) fn repetitions(&self) -> u64 {
-        let wrong_binds = self.certain_failures().saturating_sub(self.held_back).saturating_sub(self.barred);
+        // A bind at a locked account may have the correct password, unless the only password has been found incorrect.
+        let unchecked = if self.passwords == 1 && self.unchecked_passwords == 0 { 0 } else { self.barred };
+        let wrong_binds = self.certain_failures().saturating_sub(self.held_back).saturating_sub(unchecked);
         // Members of the first releases tell no passwords at all.
         let has_wrong_password = self.wrong_passwords() > 0 || self.passwords == 0;
         if has_wrong_password { wrong_binds.saturating_sub(self.wrong_passwords().max(1).into()) } else { 0 }
@@ -208,9 +228,18 @@ impl Offender {
         u64::from(self.other_passwords()) > u64::from(FEW_PASSWORDS) + over_time
     }
 
+    /// Returns true if one password repeats more often than all guesses together. Only few passwords are counted exactly.
+    pub(crate) fn has_device_among_guesses(&self) -> bool {
+        self.passwords <= PasswordCounter::EXACT_UP_TO && self.repetitions() > u64::from(self.passwords)
+    }
+
     pub fn has_old_password(&self) -> bool {
         self.repeats() && !self.guesses()
     }
+}
+
+pub(super) fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 /// One person may mistype twice, and her devices may have two old passwords. More than this are guesses.

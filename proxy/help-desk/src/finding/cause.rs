@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use bindproxy_core::stats::ACTIVE_FOR;
 
-use super::external_failures::{self, Period};
+use super::external_failures::{self, MIN_EXTERNAL_FAILURES, Period};
 use super::failures::{Coverage, Failures, failures_needed};
 use super::repeats::{OldPasswords, Recent};
 use crate::api::{AccountReport, Offender, SourceKey};
@@ -12,18 +12,32 @@ use crate::api::{AccountReport, Offender, SourceKey};
 /// What has happened lately to an account that is not known to be locked.
 #[derive(Clone, Debug)]
 pub(super) enum Seen<'a> {
-    Guesses,
+    Guesses(Guessing<'a>),
     OldPassword(OldPasswords<'a>),
     /// Too few to tell more than the time since the last one, in seconds.
     Few(u64),
     Nothing(&'a Coverage),
 }
 
+/// More passwords have come than the user accounts for.
+#[derive(Clone, Debug)]
+pub(super) struct Guessing<'a> {
+    /// The time since the last guess, if the guessing has ended.
+    pub(super) ended_seconds_ago: Option<u64>,
+    /// The devices that repeat an old password meanwhile. There may be none.
+    pub(super) old: OldPasswords<'a>,
+}
+
+/// Guessing has ended after this time without a guess, or with a login.
+const GUESSING_ENDS_AFTER_SECONDS: u64 = 300;
+
 /// The cause of a lock.
 #[derive(Clone, Debug)]
 pub(super) enum Cause<'a> {
     Guesses,
     OldPassword(OldPasswords<'a>),
+    /// An old password has caused some of the failures, and the others did not pass here.
+    OldPasswordAndElsewhere(OldPasswords<'a>),
     /// Enough logins were refused around the moment of the lock, and the lock hides whether their passwords were wrong.
     RefusedAtLock,
     /// Failures passed here, but fewer than the lock took.
@@ -46,7 +60,12 @@ impl Failures {
     pub(super) fn seen(&self) -> Seen<'_> {
         let recent = Recent::within(self, ACTIVE_FOR.as_secs());
         if recent.are_guesses() {
-            return Seen::Guesses;
+            let has_ended = |ago: &u64| {
+                let last_login = self.last_login.into_iter().chain(self.history.last_success).min();
+                *ago >= GUESSING_ENDS_AFTER_SECONDS || last_login.is_some_and(|login| login.as_secs() <= *ago)
+            };
+            let ended_seconds_ago = recent.last_guess_seconds_ago().filter(has_ended);
+            return Seen::Guesses(Guessing { ended_seconds_ago, old: recent.old_passwords_beside_guesses() });
         }
         let old = recent.old_passwords();
         if old.devices > 0 {
@@ -77,6 +96,10 @@ impl Failures {
 
         let old = recent.old_passwords();
         let is_repeated = old.devices > 0 || remembered.iter().any(|password| password.failures > 1);
+        let has_failed_in_period = |device: &Offender| {
+            let is_new = device.first_seen_seconds_ago <= period.max_age.as_secs() && device.checked_failures() > 0;
+            is_new || remembered.iter().any(|it| it.hits > 0 && it.bits.overlaps(device.wrong_password_bits))
+        };
         if passed >= needed {
             if is_repeated && recent.are_all_from_devices() { Cause::OldPassword(old) } else { Cause::Guesses }
         } else if forwarded >= needed && self.history.refused_at_lock.is_some_and(|age| age < period.max_age) {
@@ -84,6 +107,8 @@ impl Failures {
         } else if !period.is_covered_by(&self.coverage) {
             // In shadow mode, the cache has only the first failure of Alice's phone. The others went with a member's table.
             Cause::Unknown(&self.coverage)
+        } else if forwarded + MIN_EXTERNAL_FAILURES <= needed && passed > 0 && senders(&old).any(has_failed_in_period) {
+            Cause::OldPasswordAndElsewhere(old)
         } else if !devices.is_empty() || !remembered.is_empty() || forwarded > 0 {
             Cause::TooFew
         } else {
@@ -100,9 +125,8 @@ impl Failures {
     ) -> Vec<SourceKey<'_>> {
         let fits_cause = |device: &Offender| match cause {
             Cause::Guesses => true,
-            Cause::OldPassword(old) => {
-                let mut senders = old.places.iter().flat_map(|place| place.origin.entries());
-                senders.any(|sender| sender.source_key() == device.source_key())
+            Cause::OldPassword(old) | Cause::OldPasswordAndElsewhere(old) => {
+                senders(old).any(|sender| sender.source_key() == device.source_key())
             }
             Cause::RefusedAtLock | Cause::TooFew | Cause::Elsewhere { .. } | Cause::Unknown(_) => false,
         };
@@ -127,4 +151,8 @@ impl Failures {
         }
         sources
     }
+}
+
+fn senders<'a>(old: &OldPasswords<'a>) -> impl Iterator<Item = &'a Offender> {
+    old.places.iter().flat_map(|place| place.origin.entries()).copied()
 }

@@ -54,6 +54,7 @@ pub(super) enum Bar {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Unknown<'a> {
     Hidden,
+    Silent,
     NotConfigured,
     Nameless,
     Unsure(&'a str),
@@ -64,7 +65,7 @@ impl Unknown<'_> {
     /// Returns true if no server has shown the account.
     pub(super) fn lacks_account(self) -> bool {
         match self {
-            Self::Hidden | Self::NotConfigured | Self::Nameless => true,
+            Self::Hidden | Self::Silent | Self::NotConfigured | Self::Nameless => true,
             Self::Unsure(_) | Self::Unread(_) => false,
         }
     }
@@ -132,6 +133,15 @@ impl<'a> Diagnosis<'a> {
         Self { case: protection.held_back.map_or(self.case, held_back), refusals: protection.refusals, ..self }
     }
 
+    /// Adds that the servers hang. Binds hang with them, whatever the soft lockout would do.
+    #[must_use]
+    pub fn without_response(self) -> Self {
+        if matches!(self.case, Case::Down) {
+            return self;
+        }
+        Self { case: Case::Unknown(Unknown::Silent, self.failed.seen()), ..self }
+    }
+
     /// Adds that a password may have been repeated without a trace.
     #[must_use]
     pub fn with_lost_repeats(self) -> Self {
@@ -193,7 +203,7 @@ impl<'a> Diagnosis<'a> {
             return Finding::Stopped;
         }
         match &self.case {
-            Case::Open(Seen::Guesses) | Case::Unknown(_, Seen::Guesses) => Finding::Guesses,
+            Case::Open(Seen::Guesses(_)) | Case::Unknown(_, Seen::Guesses(_)) => Finding::Guesses,
             Case::Open(Seen::OldPassword(_)) | Case::Unknown(_, Seen::OldPassword(_)) => Finding::OldPassword,
             Case::Open(Seen::Few(_) | Seen::Nothing(_)) => Finding::NothingWrong,
             Case::Unknown(_, Seen::Few(_) | Seen::Nothing(_)) => Finding::Unknown,

@@ -11,7 +11,7 @@ use super::failures::{CLOCKS_DIFFER_SECONDS, Coverage, Failures, failures_needed
 use crate::api::{AccountReport, Offender};
 
 /// One failure more is just a typo.
-const MIN_EXTERNAL_FAILURES: u64 = 2;
+pub(super) const MIN_EXTERNAL_FAILURES: u64 = 2;
 /// The history of an account has lost no failure of this last stretch of time, ...
 const HISTORY_MAX_AGE: Duration = Duration::from_secs(86_400);
 /// ... unless more wrong passwords than this have displaced it.
@@ -141,11 +141,11 @@ fn by_devices(failed: &Failures, period: &Period<'_>, has_dated_failure: bool) -
     let is_undated = |device: &Offender| device.is_in_shadow || is_new(device) || is_fresh(device);
     let may_count = |device: &&Offender| period.overlaps(device) && (!is_quiet || is_undated(device));
     let active = failed.devices.iter().filter(may_count);
-    let of_active: u64 = active.map(|device| device.forwarded).sum();
+    let of_active: u64 = active.map(Offender::countable_failures).sum();
 
     let Coverage::Exact(recorded_for) = failed.coverage else { return of_active };
     let outside = failed.history.refused.iter().filter(|age| **age < recorded_for && !period.contains(**age));
-    let of_all: u64 = failed.devices.iter().map(|device| device.forwarded).sum();
+    let of_all: u64 = failed.devices.iter().map(Offender::countable_failures).sum();
     of_active.min(of_all.saturating_sub(outside.count() as u64))
 }
 

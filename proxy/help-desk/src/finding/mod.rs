@@ -11,6 +11,7 @@ mod external_failures;
 mod failures;
 mod history;
 mod last_answer;
+mod old_passwords;
 mod repeats;
 mod right_after_all;
 mod sentence;

@@ -75,12 +75,53 @@ impl<'a> Recent<'a> {
         let listed_tries: u64 = self.all.devices.iter().map(Offender::certain_failures).sum();
         let is_old = |password: &&WrongPassword| is_stored(password) || password.hits >= listed_tries.max(1);
         let old: Vec<&WrongPassword> = self.tried().filter(is_old).collect();
-        let cached = most_of_one_name(old.iter().copied());
-
         let mut senders = Origin::by_password(self.devices.iter().copied());
         senders.retain(|sender| {
             sender.repeats() || old.iter().any(|password| password.bits.overlaps(sender.total().wrong_password_bits))
         });
+        Self::devices_of(&old, &senders)
+    }
+
+    /// Like [`Self::old_passwords`], with more evidence required: an attacker may send each guess twice, and the bits of
+    /// many guesses look like any password.
+    pub(super) fn old_passwords_beside_guesses(&self) -> OldPasswords<'a> {
+        let mut old: Vec<&WrongPassword> = self.tried().filter(|password| keeps_coming(password)).collect();
+        if most_of_one_name(old.iter().copied()) > MAX_STORED_PASSWORDS {
+            old.clear();
+        }
+        let sends =
+            |sender: &Origin<'_>, password: &WrongPassword| password.bits.overlaps(sender.total().wrong_password_bits);
+        let (guessing, mut senders): (Vec<_>, Vec<_>) =
+            Origin::by_password(self.devices.iter().copied()).into_iter().partition(Origin::guesses);
+        senders.retain(Origin::repeats);
+        let mut unplaced = old.clone();
+        unplaced.retain(|password| !senders.iter().any(|sender| sends(sender, password)));
+        senders.extend(guessing.into_iter().filter(|sender| {
+            unplaced.iter().any(|password| sends(sender, password)) || sender.total().has_device_among_guesses()
+        }));
+        Self::devices_of(&old, &senders)
+    }
+
+    /// Returns the time since the last password that no device repeats.
+    pub(super) fn last_guess_seconds_ago(&self) -> Option<u64> {
+        let wrong = self.tried().filter(|password| !keeps_coming(password));
+        let wrong = wrong.map(|password| password.last_try_seconds_ago.unwrap_or(password.age_seconds));
+        let held_back = self.all.history.held_back.iter();
+        let held_back = held_back.filter(|held| !held.is_stale && u64::from(held.tries) < STORED_PASSWORD_TRIES);
+        let dated = wrong.chain(held_back.map(|held| held.age.as_secs())).min();
+        // The last attempt of a source may be that of a phone behind the same mail server.
+        let has_device = |device: &Offender| {
+            device.has_device_among_guesses()
+                || self
+                    .tried()
+                    .any(|password| keeps_coming(password) && password.bits.overlaps(device.wrong_password_bits))
+        };
+        let sources = self.devices.iter().filter(|device| device.guesses() && (dated.is_none() || !has_device(device)));
+        sources.map(|device| device.last_seen_seconds_ago).chain(dated).min()
+    }
+
+    fn devices_of(old: &[&WrongPassword], senders: &[Origin<'a>]) -> OldPasswords<'a> {
+        let cached = most_of_one_name(old.iter().copied());
         let origins = Origin::by_place(senders.iter().flat_map(Origin::entries).copied());
         // Each of the other places has at least one device.
         let other_places = u32::try_from(origins.len().saturating_sub(1)).unwrap_or(u32::MAX);
@@ -119,6 +160,11 @@ impl<'a> Recent<'a> {
         let recent = self.all.history.held_back.iter().filter(|held| held.age.as_secs() <= self.seconds);
         recent.map(|held| u32::from(is_meant(held))).sum()
     }
+}
+
+/// Returns true if the password has come more often than a user retypes it, or an attacker repeats a guess.
+fn keeps_coming(password: &WrongPassword) -> bool {
+    password.hits.saturating_add(password.failures.into()) > 2
 }
 
 fn is_stored(password: &WrongPassword) -> bool {

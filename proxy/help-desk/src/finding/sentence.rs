@@ -1,23 +1,21 @@
 //! Puts a diagnosis into words.
 
 use super::account::Account;
-use super::cause::{Cause, Seen};
+use super::cause::{Cause, Guessing, Seen};
 use super::diagnosis::{Bar, Case, Diagnosis, Unknown};
 use super::external_failures::ExternalFailures;
 use super::failures::Coverage;
-use super::repeats::{OldPassword, OldPasswords};
+use super::old_passwords::{find, on, still_sending, update, with_old_password};
 use super::unlock::Unlock;
-use crate::api::{AccountReport, HeldBack, Offender, Place, Product, Remedy};
-use crate::words::{capitalised, counted, length, shortened};
-
-/// The most devices that get a step of their own.
-pub(super) const MAX_STEPS: usize = 5;
+use crate::api::{AccountReport, HeldBack, Place, Product, Remedy};
+use crate::words::{capitalised, counted, exact_length, length, shortened};
 
 pub(super) const FLUSH: &str = "clear the cached failures (flush)";
 const WITHOUT_PDC_EMULATOR: &str =
     "The PDC emulator was not read, so failures on other domain controllers are not included.";
 const UNKNOWN_END: &str =
     "The end of the lockout is not known, because the directory does not show which of its policies applies.";
+const TRYING: &str = "Someone is trying different passwords";
 const TYPED_TWICE: &str = "the user to enter the password carefully, and again after a few seconds";
 
 impl Diagnosis<'_> {
@@ -86,8 +84,11 @@ impl Diagnosis<'_> {
                         )
                     }
                 };
-                let guesses = if matches!(seen, Seen::Guesses) { " Someone is guessing the password." } else { "" };
-                sentence + guesses + unknown
+                let guesses = match seen {
+                    Seen::Guesses(guessing) => format!(" {}", guesses(guessing, "Someone is guessing the password")),
+                    Seen::OldPassword(_) | Seen::Few(_) | Seen::Nothing(_) => String::new(),
+                };
+                sentence + &guesses + unknown
             }
             Case::StaleHeldBack(_) => format!(
                 "{who} may not be able to log in: after {}, bindproxy throttles a password that was used before the \
@@ -96,8 +97,8 @@ impl Diagnosis<'_> {
             ),
             Case::SprayRefused => {
                 format!(
-                    "A password was rejected because it failed for many other accounts. It may be the correct \
-                     password for {who}."
+                    "{who} may not be able to log in. A password was rejected because it failed for many other \
+                     accounts, and it may be the correct one."
                 )
             }
             Case::Locked(lock, cause) if cause.is_known() => {
@@ -125,7 +126,8 @@ impl Diagnosis<'_> {
 
     /// Nothing keeps a phone's old password from the directory if its listener is in shadow mode.
     fn shadow_warning(&self, seen: &Seen<'_>) -> String {
-        if !matches!(seen, Seen::OldPassword(old) if old.places.iter().any(|place| place.origin.total().is_in_shadow)) {
+        let (Seen::OldPassword(old) | Seen::Guesses(Guessing { old, .. })) = seen else { return String::new() };
+        if !old.places.iter().any(|place| place.origin.total().is_in_shadow) {
             return String::new();
         }
         let counters = self.account.reports().iter().filter(|report| !report.failures_hidden);
@@ -212,6 +214,7 @@ impl Diagnosis<'_> {
             }
             Case::Open(Seen::Nothing(_)) if self.external.is_some() => Vec::new(),
             Case::Open(seen) => about(seen, who),
+            Case::Unknown(Unknown::Silent, _) => one("Notify the directory administrators."),
             Case::Unknown(unknown, seen) => match (self.last_answer, seen) {
                 (None, _) if matches!(unknown, Unknown::Unsure(_)) && self.account.shows_locks() => {
                     [one("Check the account in the directory."), about(seen, who)].concat()
@@ -221,7 +224,7 @@ impl Diagnosis<'_> {
                         .concat()
                 }
                 (Some(answer), Seen::Few(_) | Seen::Nothing(_)) => vec![answer.step()],
-                (Some(answer), Seen::Guesses | Seen::OldPassword(_)) => {
+                (Some(answer), Seen::Guesses(_) | Seen::OldPassword(_)) => {
                     [vec![answer.step()], about(seen, who)].concat()
                 }
             },
@@ -242,7 +245,7 @@ impl Diagnosis<'_> {
                     HeldBack::Repeated => format!("Ask {TYPED_TWICE}."),
                 };
                 match seen {
-                    Seen::Guesses | Seen::OldPassword(_) => [about(seen, who), vec![wait]].concat(),
+                    Seen::Guesses(_) | Seen::OldPassword(_) => [about(seen, who), vec![wait]].concat(),
                     Seen::Few(_) | Seen::Nothing(_) => vec![wait],
                 }
             }
@@ -273,6 +276,7 @@ impl Diagnosis<'_> {
                     "Unlock the account in the directory. If the user has forgotten the password, reset it too.",
                 ),
             ],
+            Case::Locked(_, Cause::OldPasswordAndElsewhere(old)) => update(old),
             Case::Locked(..) => Vec::new(),
             Case::Barred(Bar::MustChangePassword) => {
                 one("Until the password is changed, the directory rejects all other operations.")
@@ -318,50 +322,52 @@ impl Diagnosis<'_> {
 
 fn open_account(who: &str, seen: &Seen<'_>) -> String {
     match seen {
-        Seen::Guesses => format!("Someone is trying different passwords for {who}. The account is not locked."),
+        Seen::Guesses(guessing) => format!("{who} can log in. {}", guesses(guessing, TRYING)),
         Seen::OldPassword(old) => format!("{who} can log in. {}.", still_sending(old)),
         Seen::Few(_) | Seen::Nothing(_) => format!("{who} can log in. Nothing is wrong here."),
     }
 }
 
 fn unknown_account(unknown: Unknown<'_>, who: &str, seen: &Seen<'_>) -> String {
-    // Without the state of the account, a refused password need not be an old one: the account may have been locked.
-    let lacks_account = unknown.lacks_account();
-    let unknown = |whom: &str| match unknown {
-        Unknown::Hidden => format!("The directory does not say if {whom} is locked out."),
+    let verdict = match unknown {
+        Unknown::Hidden => format!("The directory does not say if {who} is locked out."),
+        Unknown::Silent => format!("The directory is not responding, so {who} may not be able to log in."),
         Unknown::NotConfigured => {
             format!(
-                "It is not known if {whom} is locked out, because `directory` is not set in bindproxy's configuration."
+                "It is not known if {who} is locked out, because `directory` is not set in bindproxy's configuration."
             )
         }
         Unknown::Nameless => {
             format!(
-                "It is not known if {whom} is locked out, because bindproxy needs the full name to search the \
+                "It is not known if {who} is locked out, because bindproxy needs the full name to search the \
                  directory."
             )
         }
-        Unknown::Unsure(why) => format!("It is not known if the directory allows {whom} to log in: {why}."),
-        Unknown::Unread(servers) => format!("{} did not say if {whom} is locked out.", servers.join(", ")),
+        Unknown::Unsure(why) => format!("It is not known if the directory allows {who} to log in: {why}."),
+        Unknown::Unread(servers) => format!("{} did not say if {who} is locked out.", servers.join(", ")),
     };
     match seen {
-        Seen::Guesses => format!("Someone is trying different passwords for {who}. {}", unknown("the user")),
-        Seen::OldPassword(old) if lacks_account => {
+        Seen::Guesses(guessing) => format!("{verdict} {}", guesses(guessing, TRYING)),
+        // Without the state of the account, a refused password need not be an old one: the account may have been locked.
+        Seen::OldPassword(old) if unknown.lacks_account() => {
             let sending = match old.devices {
                 1 => "One device keeps".to_owned(),
                 several => format!("{several} devices keep"),
             };
-            format!("{sending} sending a password for {who} that the directory has rejected. {}", unknown("the user"))
+            format!("{verdict} {sending} sending a password that the directory has rejected.")
         }
-        Seen::OldPassword(old) => format!("{} for {who}. {}", still_sending(old), unknown("the user")),
-        Seen::Few(_) | Seen::Nothing(_) => unknown(who),
+        Seen::OldPassword(old) => format!("{verdict} {}.", still_sending(old)),
+        Seen::Few(_) | Seen::Nothing(_) => verdict,
     }
 }
 
-fn still_sending(old: &OldPasswords<'_>) -> String {
-    match old.devices {
-        1 => "One device still sends an old password".to_owned(),
-        several => format!("{several} devices still send an old password"),
-    }
+/// `ongoing` is the sentence for guessing that has not ended.
+fn guesses(Guessing { ended_seconds_ago, old }: &Guessing<'_>, ongoing: &str) -> String {
+    let guesses = match ended_seconds_ago {
+        Some(ago) => format!("Someone tried different passwords, most recently {} ago.", length((*ago).max(1))),
+        None => format!("{ongoing}."),
+    };
+    if old.devices == 0 { guesses } else { format!("{guesses} {}.", still_sending(old)) }
 }
 
 fn locked(who: &str, lock: &AccountReport) -> String {
@@ -381,10 +387,10 @@ fn locked(who: &str, lock: &AccountReport) -> String {
 
 fn in_words(cause: &Cause<'_>) -> String {
     match cause {
-        Cause::OldPassword(old) if old.devices > 1 => {
-            format!("{} devices with an old password", old.devices)
+        Cause::OldPassword(old) => with_old_password(old),
+        Cause::OldPasswordAndElsewhere(old) => {
+            format!("the causes are {} and failures that bypassed bindproxy", with_old_password(old))
         }
-        Cause::OldPassword(_) => "a device with an old password".to_owned(),
         Cause::Guesses => "different passwords".to_owned(),
         Cause::RefusedAtLock => {
             "logins through bindproxy failed just as the account was locked, and may or may not be the cause".to_owned()
@@ -401,13 +407,11 @@ fn in_words(cause: &Cause<'_>) -> String {
 fn about(seen: &Seen<'_>, who: &str) -> Vec<String> {
     let look = |what: String| vec![format!("Check the application's log: {what}.")];
     match seen {
-        Seen::Guesses => {
-            vec![format!("Ask {who} about these attempts. If someone else made them, notify your security team.")]
+        Seen::Guesses(Guessing { old, .. }) => {
+            let ask = format!("Ask {who} about these attempts. If someone else made them, notify your security team.");
+            [vec![ask], if old.devices > 0 { update(old) } else { Vec::new() }].concat()
         }
-        Seen::OldPassword(old) => {
-            let enter = format!("Enter the new password {}, or remove the account from the device.", on(old));
-            [find(old), vec![enter]].concat()
-        }
+        Seen::OldPassword(old) => update(old),
         Seen::Few(seconds) => vec![format!("A login failed {} ago. Ask {who} to try again.", length(*seconds))],
         Seen::Nothing(Coverage::Exact(time)) => look(format!(
             "no failed login for this name came through bindproxy in the last {}",
@@ -417,46 +421,9 @@ fn about(seen: &Seen<'_>, who: &str) -> Vec<String> {
     }
 }
 
-fn on(old: &OldPasswords<'_>) -> &'static str {
-    if old.devices > 1 { "on each device" } else { "on the device" }
-}
-
-fn find(old: &OldPasswords<'_>) -> Vec<String> {
-    const UNKNOWN_PLACE: &str = "bindproxy shows a device's address after its next attempt.";
-    let step = |(number, OldPassword { origin, devices }): (usize, &OldPassword<'_>)| {
-        let (find, it) = match (devices, old.devices) {
-            (several @ 2.., _) => (format!("Find {several} devices. They connect"), "them"),
-            (_, 1) => ("Find the device. It connects".to_owned(), "it"),
-            (_, _) => (format!("Find device {number}. It connects"), "it"),
-        };
-        let addresses = origin.addresses_in_words();
-        match (origin.total(), origin.addresses().len()) {
-            (Offender { source_name: Some(place), hint: Some(hint), .. }, 1) => {
-                format!("{find} through {place}. To identify {it}: {hint}")
-            }
-            (Offender { source_name: Some(place), hint: Some(hint), .. }, several) => {
-                format!("{find} from {several} addresses of {place}. To identify {it}: {hint}")
-            }
-            (Offender { source_name: Some(place), is_application: true, .. }, _) => format!("{find} through {place}."),
-            (Offender { source_name: Some(place), .. }, 1) => format!("{find} through {place} ({addresses})."),
-            (Offender { source_name: Some(place), .. }, _) => format!("{find} through {place}, from {addresses}."),
-            (Offender { source_name: None, .. }, _) => format!("{find} from {addresses}."),
-        }
-    };
-    let mut steps: Vec<String> = (1..).zip(&old.places).take(MAX_STEPS).map(step).collect();
-    if old.places.is_empty() {
-        steps.push(format!("Find {} device. {UNKNOWN_PLACE}", if old.devices > 1 { "each" } else { "the" }));
-    } else if old.places.len() > MAX_STEPS {
-        steps.push("Find the other devices in the list.".to_owned());
-    } else if old.has_unknown_place {
-        steps.push(format!("Find the remaining devices. {UNKNOWN_PLACE}"));
-    }
-    steps
-}
-
 /// Writes the rest of a lock or a stop, as in `for 23 minutes, until 2026-12-22 14:31 UTC`.
 pub(super) fn for_and_until(seconds: u64, until: &str) -> String {
-    format!("for {}, until {}", counted(seconds.div_ceil(60), "minute"), minute_of(until))
+    format!("for {}, until {}", exact_length(seconds), minute_of(until))
 }
 
 /// Shortens `2026-12-22T14:31:00Z` to `2026-12-22 14:31 UTC`.

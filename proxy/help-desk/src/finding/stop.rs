@@ -3,7 +3,8 @@
 use std::net::Ipv6Addr;
 
 use super::diagnosis::{Case, Diagnosis};
-use super::sentence::{FLUSH, MAX_STEPS, for_and_until};
+use super::old_passwords::MAX_STEPS;
+use super::sentence::{FLUSH, for_and_until};
 use crate::api::{HeldBack, StopReport, StoppedSource};
 use crate::words::{number, shortened};
 

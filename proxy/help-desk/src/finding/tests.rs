@@ -74,7 +74,7 @@ fn sentence(account: &Account, failed: &Failures) -> String {
 fn the_sentence_about_an_open_account_names_its_failures() {
     const NOTHING: &str = "Alice can log in. Nothing is wrong here.";
     const OLD: &str = "Alice can log in. One device still sends an old password.";
-    const GUESSES: &str = "Someone is trying different passwords for Alice. The account is not locked.";
+    const GUESSES: &str = "Alice can log in. Someone is trying different passwords.";
     let once = |source| from(source, device(0, 1, 1));
     for (why, failed, expected) in [
         ("nothing", failed(&[], &[]), NOTHING),
@@ -94,6 +94,17 @@ fn the_sentence_about_an_open_account_names_its_failures() {
     ] {
         assert_eq!(sentence(&account(|_| {}), &failed), expected, "{why}");
     }
+}
+
+#[test]
+fn guessing_ends_with_a_pause_and_repeated_guesses_are_no_devices() {
+    let mut failed = failed(&[device(5, 5, 5)], &[1; 5]);
+    failed.remembered.iter_mut().for_each(|password| password.hits = 1);
+    assert_eq!(sentence(&account(|_| {}), &failed), "Alice can log in. Someone is trying different passwords.");
+    failed.remembered.iter_mut().for_each(|password| password.last_try_seconds_ago = Some(17 * 60));
+    failed.devices[0].last_seen_seconds_ago = 17 * 60;
+    let ended = "Alice can log in. Someone tried different passwords, most recently 17 minutes ago.";
+    assert_eq!(sentence(&account(|_| {}), &failed), ended);
 }
 
 #[test]
@@ -184,6 +195,8 @@ fn the_cause_of_a_lock() {
     const OLD: &str = ", by a device with an old password.";
     const TOO_FEW: &str = ". The directory counts 3 failures, and bindproxy knows of 1. The failures that \
                            bindproxy saw are too few to have caused the lockout.";
+    const BOTH: &str = ". The directory counts 3 failures, and bindproxy knows of 1. The causes are a device with an \
+                        old password and failures that bypassed bindproxy.";
     let with = |coverage| Failures { coverage, ..failed(&[], &[]) };
     let lately = || with(Coverage::Exact(Duration::from_secs(180)));
     let yesterday = Offender { first_seen_seconds_ago: 9 * HOUR, last_seen_seconds_ago: HOUR, ..device(0, 5, 5) };
@@ -195,7 +208,9 @@ fn the_cause_of_a_lock() {
         ("an old password", failed(&[device(90, 3, 1)], &[3]), OLD),
         ("in shadow mode", failed(&[device(0, 3, 1)], &[1]), OLD),
         ("its device is forgotten", failed(&[], &[3]), OLD),
-        ("an old password that was stopped", failed(&[device(900, 1, 1)], &[1]), TOO_FEW),
+        ("a typo", failed(&[device(0, 1, 1)], &[1]), TOO_FEW),
+        ("an old password that was stopped", failed(&[device(900, 1, 1)], &[1]), BOTH),
+        ("one that is retried at the lock", failed(&[Offender { uncounted: 7, ..device(0, 8, 1) }], &[]), BOTH),
         (
             "a typing error, then the right password",
             failed(&[Offender { barred: 5, ..device(0, 6, 2) }], &[1]),

@@ -46,7 +46,12 @@ pub(super) fn devices_to_mend(all: &Offenders) -> String {
     let mut text = if devices.is_empty() && all.may_lack_devices() {
         without(&all.missing)
     } else {
-        let listed = Offenders { answered: all.answered.clone(), missing: all.missing.clone(), ..Offenders::default() };
+        let listed = Offenders {
+            counted_since: all.counted_since.clone(),
+            answered: all.answered.clone(),
+            missing: all.missing.clone(),
+            ..Offenders::default()
+        };
         offenders(&Offenders { offenders: devices, ..listed })
     };
     if all.may_lack_devices() {
@@ -59,9 +64,10 @@ pub(super) fn devices_to_mend(all: &Offenders) -> String {
 
 /// Formats a count that may be too high as a range.
 fn suppressed(offender: &Offender) -> String {
+    let rejected = offender.certainly_rejected();
     let count = match offender.overcount {
-        0 => offender.suppressed.to_string(),
-        overcount => format!("{}..{}", offender.suppressed.saturating_sub(overcount), offender.suppressed),
+        0 => rejected.to_string(),
+        _ => format!("{rejected}..{}", offender.suppressed.saturating_add(offender.blocked)),
     };
     with_held_back(count, offender.held_back)
 }

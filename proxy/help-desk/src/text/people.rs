@@ -6,11 +6,11 @@ use bindproxy_terminal::{safe, whole};
 
 use super::layout::table;
 use crate::api::{LockedAccounts, Offender, People, Person};
-use crate::words::{MORE_MAY_BE_STOPPED, NOBODY_IN_LIST, locks_may_be_missing};
+use crate::words::{NOBODY_IN_LIST, locks_may_be_missing};
 
 /// Formats the people who match a part of a name, or are in a pasted list.
 pub fn people(found: &People) -> String {
-    let People { people, truncated } = found;
+    let People { people, truncated, suggested } = found;
     if people.is_empty() {
         return format!("{NOBODY_IN_LIST}\n");
     }
@@ -22,6 +22,7 @@ pub fn people(found: &People) -> String {
         })
         .collect();
     let mut text = match people[..] {
+        _ if *suggested => "No user has this name. If you mean one of these users, look up that user:\n\n".to_owned(),
         [_] if !truncated => {
             "You entered several names, and one of them matches. Look it up separately:\n\n".to_owned()
         }
@@ -35,11 +36,12 @@ pub fn people(found: &People) -> String {
 }
 
 pub fn locked(report: &LockedAccounts) -> String {
-    let LockedAccounts { accounts, truncated, truncated_by, error, stopped, more_stopped } = report;
+    let LockedAccounts { accounts, truncated, truncated_by, error, stopped, more_stopped: _, unlisted_stopped: _ } =
+        report;
     let mut text = String::new();
     if let Some(error) = error {
         let _ = writeln!(text, "Not known: {}.", safe(error));
-    } else if accounts.is_empty() && stopped.is_empty() && !truncated {
+    } else if report.has_no_one() {
         text.push_str("No user is locked out.\n");
     }
     for account in stopped {
@@ -54,8 +56,8 @@ pub fn locked(report: &LockedAccounts) -> String {
     if *truncated {
         let _ = writeln!(text, "{}", whole(&locks_may_be_missing(truncated_by.as_deref())));
     }
-    if *more_stopped {
-        let _ = writeln!(text, "{MORE_MAY_BE_STOPPED}");
+    if let Some(sentence) = report.missing_blocks() {
+        let _ = writeln!(text, "{sentence}");
     }
     text
 }

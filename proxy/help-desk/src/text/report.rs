@@ -87,7 +87,7 @@ pub fn csv(report: &Report) -> String {
         ];
         let texts = texts.map(|text| csv_cell(text.unwrap_or_default()));
         let numbers = [
-            device.certainly_suppressed(),
+            device.certainly_rejected(),
             *forwarded,
             u64::from(*passwords),
             device.first_seen_seconds_ago,
@@ -96,11 +96,12 @@ pub fn csv(report: &Report) -> String {
         ];
         let _ = write!(text, "{},{}\r\n", texts.join(","), numbers.map(|number| number.to_string()).join(","));
     }
-    let Offenders { offenders, truncated, missing, .. } = &report.devices;
+    let Offenders { offenders, truncated, missing, counted_since, .. } = &report.devices;
     let more =
         format!("There are more devices: these are the {} with the most failed binds.", number(offenders.len() as u64));
     let silent = format!("Did not answer: {}.", missing.join(", "));
-    for note in truncated.then_some(more).into_iter().chain((!missing.is_empty()).then_some(silent)) {
+    let since = counted_since.as_ref().map(|since| format!("Counted since {since}."));
+    for note in [truncated.then_some(more), (!missing.is_empty()).then_some(silent), since].into_iter().flatten() {
         let _ = write!(text, "{},,,,,,,,,,,,\r\n", csv_cell(&note));
     }
     text

@@ -8,20 +8,31 @@ use bindproxy_core::account::{AccountId, AccountState, DirectoryTime, read};
 use bindproxy_help_desk::api::{AccountReport, DirectoryReport};
 use bindproxy_help_desk::finding::Account;
 
-use super::directory_lookup::DirectoryLookup;
+use super::directory_lookup::{DirectoryLookup, LookupError};
 use super::name_search::NameSearch;
 use crate::upstream::reader::search::Found;
 use crate::upstream::reader::{ReadError, SearchLimit};
 use crate::upstream::server::Target;
 use crate::upstream::server::permits::Permits;
-use crate::upstream::unpooled_reads::{self, InquiryError};
 
 /// The answer of one upstream about an account.
 pub(super) struct Asked {
     pub(super) upstream: String,
-    pub(super) state: Result<AccountState, InquiryError>,
+    pub(super) state: Result<AccountState, LookupError>,
     /// False for a spare, whose counter the next password does not meet.
     pub(super) is_next: bool,
+}
+
+impl Asked {
+    fn is_reachable(&self) -> bool {
+        !self.state.as_ref().is_err_and(LookupError::is_unreachable)
+    }
+}
+
+/// Returns true if no server has responded, although the health checks have not given up on all.
+pub(super) fn are_silent(asked: &[Asked]) -> bool {
+    let mut reachable = asked.iter().filter(|asked| asked.is_reachable()).peekable();
+    reachable.peek().is_some() && reachable.all(|asked| matches!(asked.state, Err(LookupError::Silent)))
 }
 
 /// Asks every upstream, because each server may count failures by itself. Returns nothing if `directory` is not
@@ -32,10 +43,9 @@ pub(super) async fn ask(lookup: &DirectoryLookup, name: &str) -> Vec<Asked> {
     let mut asked = Vec::new();
     for target in lookup.targets.iter() {
         let Some(permit) = permits.try_take() else { continue };
-        let (dialer, target, reader, name) = (lookup.dialer.clone(), target.clone(), reader.clone(), name.to_owned());
-        let (upstream, limit) = (target.name.to_string(), lookup.limit);
-        let asking =
-            async move { unpooled_reads::account(&dialer, &target, permit, &reader, name.as_bytes(), limit).await };
+        let (lookup, target, reader, name) = (lookup.clone(), target.clone(), reader.clone(), name.to_owned());
+        let upstream = target.name.to_string();
+        let asking = async move { lookup.account(&target, permit, &reader, &name).await };
         asked.push((upstream, tokio::spawn(asking)));
     }
     let mut answers = Vec::with_capacity(asked.len());
@@ -44,11 +54,8 @@ pub(super) async fn ask(lookup: &DirectoryLookup, name: &str) -> Vec<Asked> {
         let Ok(state) = asking.await else { continue };
         answers.push(Asked { upstream, state, is_next: false });
     }
-    let is_reachable = |target: &Target| {
-        answers
-            .iter()
-            .any(|asked| *asked.upstream == *target.name && !matches!(asked.state, Err(InquiryError::Connect(_))))
-    };
+    let is_reachable =
+        |target: &Target| answers.iter().any(|asked| *asked.upstream == *target.name && asked.is_reachable());
     let next = lookup.targets.next_for_password(id(&answers), is_reachable);
     for asked in &mut answers {
         asked.is_next = next.iter().any(|target| *target.name == *asked.upstream);
@@ -68,8 +75,8 @@ pub(super) fn evidence(
     report_of: impl Fn(&AccountState, &str) -> AccountReport,
     search: &NameSearch,
 ) -> (Account, Vec<DirectoryReport>) {
-    let in_words = |error: &InquiryError| match (error, search) {
-        (InquiryError::Read(ReadError::NotFound), NameSearch::Failed(_)) => {
+    let in_words = |error: &LookupError| match (error, search) {
+        (LookupError::Read(ReadError::NotFound), NameSearch::Failed(_)) => {
             "the search for this name has failed".to_owned()
         }
         _ => error.to_string(),
@@ -84,8 +91,8 @@ pub(super) fn evidence(
     };
     let directories: Vec<DirectoryReport> = asked.iter().map(report).collect();
     let reports: Vec<AccountReport> = directories.iter().filter_map(|directory| directory.account.clone()).collect();
-    let unread: Vec<&Asked> = asked.iter().filter(|asked| matches!(asked.state, Err(InquiryError::Read(_)))).collect();
-    let is_missing = |asked: &&Asked| matches!(asked.state, Err(InquiryError::Read(ReadError::NotFound)));
+    let unread: Vec<&Asked> = asked.iter().filter(|asked| asked.state.is_err() && asked.is_reachable()).collect();
+    let is_missing = |asked: &&Asked| matches!(asked.state, Err(LookupError::Read(ReadError::NotFound)));
     let account = if !reports.is_empty() {
         Account::Read { reports, unread: unread.iter().map(|asked| asked.upstream.clone()).collect() }
     } else if !asked.is_empty() && unread.is_empty() {

@@ -22,6 +22,11 @@ pub(super) struct Blocked {
     application: Option<ApplicationId>,
     pub(super) obstacle: Obstacle,
     pub(super) milliseconds_ago: u64,
+    /// Releases up to 0.9.0 do not send this and the next field.
+    #[serde(default)]
+    stopped: u64,
+    #[serde(default)]
+    uncounted: u64,
     /// By the cluster's time. Releases up to 0.6.0 do not send it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) right_password_at: Option<Tick>,
@@ -31,30 +36,34 @@ pub(super) struct Blocked {
 pub(super) fn list(gate: &Gate, is_wanted: impl Fn(&BlockedBind) -> bool) -> Vec<Blocked> {
     let now = gate.time().now();
     let latest = gate.blocked_binds().into_iter().filter(is_wanted).take(MAX_LISTED);
-    let listed = latest.map(|BlockedBind { key, name, source, obstacle, at, right_password_at }| Blocked {
-        short_hash: key.short(),
-        name: String::from_utf8_lossy(&name).into_owned(),
-        source: source.to_string(),
-        application: source.application(),
-        obstacle,
-        milliseconds_ago: milliseconds(now.since(at)),
-        right_password_at,
-    });
+    let listed =
+        latest.map(|BlockedBind { key, name, source, obstacle, at, stopped, uncounted, right_password_at }| Blocked {
+            short_hash: key.short(),
+            name: String::from_utf8_lossy(&name).into_owned(),
+            source: source.to_string(),
+            application: source.application(),
+            obstacle,
+            milliseconds_ago: milliseconds(now.since(at)),
+            stopped,
+            uncounted,
+            right_password_at,
+        });
     listed.collect()
 }
 
 impl Blocked {
-    /// Makes a stopped bind the last try of its device, without counting it. Otherwise the guesser would seem to have
-    /// gone, and the help desk would give him new tries with a flush.
-    pub(super) fn update_last_try(&self, devices: &mut [Offender], applications: &Applications) {
-        if self.obstacle != Obstacle::Stopped {
-            return;
-        }
+    /// Adds the stopped binds to their device, but not as failures. Otherwise the attacker would seem to have gone, and
+    /// the help desk would grant new attempts with a flush.
+    pub(super) fn add_to(&self, devices: &mut [Offender], applications: &Applications) {
         let short_hash = ShortHash(self.short_hash).to_string();
         let source = SourceKey::new(applications.name(self.application), &self.source);
         for device in devices.iter_mut().filter(|it| it.short_hash == short_hash && it.source_key() == source) {
-            device.last_seen_milliseconds_ago = device.last_seen_milliseconds_ago.min(self.milliseconds_ago);
-            device.last_seen_seconds_ago = device.last_seen_milliseconds_ago / 1000;
+            device.blocked = device.blocked.saturating_add(self.stopped);
+            device.uncounted = device.uncounted.saturating_add(self.uncounted);
+            if self.obstacle == Obstacle::Stopped {
+                device.last_seen_milliseconds_ago = device.last_seen_milliseconds_ago.min(self.milliseconds_ago);
+                device.last_seen_seconds_ago = device.last_seen_milliseconds_ago / 1000;
+            }
         }
     }
 }

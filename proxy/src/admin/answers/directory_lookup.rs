@@ -1,26 +1,67 @@
 //! Searches the directories with the reader account, on behalf of the admin API and the status page.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bindproxy_core::account::Directory;
 use bindproxy_core::account::people::{People, Person, bind_names, is_computer};
+use bindproxy_core::account::{AccountState, Directory};
+use bindproxy_help_desk::words::NOT_RESPONDING;
+use thiserror::Error;
 
 use crate::codec::search::{Entry, Search};
 use crate::log_throttle::LogThrottle;
-use crate::upstream::connection::connect::Dialer;
+use crate::upstream::connection::connect::{ConnectError, Dialer};
 use crate::upstream::reader::search::Found;
-use crate::upstream::reader::{ReadError, SearchLimit};
-use crate::upstream::server::permits::Permits;
+use crate::upstream::reader::{ReadError, Reader, SearchLimit};
+use crate::upstream::server::Target;
+use crate::upstream::server::permits::{Permit, Permits};
+use crate::upstream::silence::Probes;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads::{self, InquiryError};
+use crate::worker::Shared;
 
 const LOG_LIMIT_EVERY: Duration = Duration::from_secs(600);
+/// Time limit for the connection to a server, and again for the login there.
+const LIMIT: Duration = Duration::from_secs(3);
 
+#[derive(Clone)]
 pub(crate) struct DirectoryLookup {
     pub(crate) dialer: Arc<Dialer>,
     pub(crate) targets: Arc<Targets>,
-    pub(crate) limit: Duration,
+    probes: Arc<Probes>,
+}
+
+#[derive(Debug, Error)]
+pub(super) enum LookupError {
+    #[error(transparent)]
+    Connect(ConnectError),
+    #[error(transparent)]
+    Read(ReadError),
+    /// The health checks have not noticed it yet.
+    #[error("{NOT_RESPONDING}")]
+    Silent,
+    #[error("the server is down")]
+    Down,
+}
+
+impl LookupError {
+    /// Returns true if no bind can go to the server.
+    pub(super) fn is_unreachable(&self) -> bool {
+        match self {
+            Self::Connect(_) | Self::Down => true,
+            Self::Read(_) | Self::Silent => false,
+        }
+    }
+}
+
+impl From<InquiryError> for LookupError {
+    fn from(error: InquiryError) -> Self {
+        match error {
+            InquiryError::Connect(error) => Self::Connect(error),
+            InquiryError::Read(error) => Self::Read(error),
+        }
+    }
 }
 
 /// People whose names match, with the directory that knows them.
@@ -32,6 +73,42 @@ pub(crate) struct Matches {
 }
 
 impl DirectoryLookup {
+    pub(crate) fn new(shared: &Shared, targets: Arc<Targets>) -> Self {
+        Self { dialer: shared.dialer.clone(), targets, probes: shared.probes.clone() }
+    }
+
+    /// Reads the state of an account at one server.
+    pub(super) async fn account(
+        &self,
+        target: &Arc<Target>,
+        permit: Permit,
+        reader: &Reader,
+        name: &str,
+    ) -> Result<AccountState, LookupError> {
+        let reading = unpooled_reads::account(&self.dialer, target, permit, reader, name.as_bytes(), LIMIT);
+        self.unless_silent(target, reading, || false).await
+    }
+
+    /// Abandons `request` when the server turns out to be silent, unless the request itself `may_block_probe`.
+    async fn unless_silent<T>(
+        &self,
+        target: &Target,
+        request: impl Future<Output = Result<T, InquiryError>>,
+        may_block_probe: impl Fn() -> bool,
+    ) -> Result<T, LookupError> {
+        let silence = async {
+            self.probes.until_silent(&target.name, &self.dialer, &self.targets).await;
+            if may_block_probe() {
+                std::future::pending::<()>().await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = silence => Err(if target.state.is_up() { LookupError::Silent } else { LookupError::Down }),
+            answer = request => Ok(answer?),
+        }
+    }
+
     /// Returns the first upstream that answers, and its answer. `searches` may be called for several directories.
     ///
     /// # Errors
@@ -51,9 +128,15 @@ impl DirectoryLookup {
         servers.sort_by_cached_key(|target| !target.state.is_healthy());
         for target in servers {
             let Some(permit) = permits.try_take() else { continue };
-            let searches = |directory: &Directory| searches(&reader.people, directory);
-            let answer = unpooled_reads::ask(&self.dialer, target, permit, reader, searches, self.limit).await;
-            if let Ok(Found { cut_by: Some(limit), .. }) | Err(InquiryError::Read(ReadError::Limit(limit))) = &answer {
+            // A process of Samba answers one request at a time, so the probe may wait behind this very search.
+            let is_searching_samba = AtomicBool::new(false);
+            let searches = |directory: &Directory| {
+                is_searching_samba.store(directory.domain.is_samba, Ordering::Relaxed);
+                searches(&reader.people, directory)
+            };
+            let asking = unpooled_reads::ask(&self.dialer, target, permit, reader, searches, LIMIT);
+            let answer = self.unless_silent(target, asking, || is_searching_samba.load(Ordering::Relaxed)).await;
+            if let Ok(Found { cut_by: Some(limit), .. }) | Err(LookupError::Read(ReadError::Limit(limit))) = &answer {
                 self.log_limit(&target.name, *limit);
             }
             match answer {

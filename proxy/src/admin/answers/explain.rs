@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bindproxy_core::account::{AccountId, AccountState};
 use bindproxy_core::decision::judge::{AccountView, CachedAttempt};
+use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::store as bind;
 use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::store::{NameKey, NameKeys, NameQuery, ShortHash};
@@ -99,13 +100,23 @@ impl Api {
             merged.nodes.iter_mut().for_each(|node| node.known_good = false);
         }
         let history = self.history(sought[0].id);
-        let failures = Failures { devices, remembered: remembered(&merged), last_login, coverage, history };
+        let failures = Failures {
+            devices,
+            remembered: self.still_wrong(remembered(&merged), keys),
+            last_login,
+            coverage,
+            history,
+        };
         let places = hints::places(&self.settings.load().config.elsewhere, person.as_ref(), first);
         let name = person.as_ref().map_or(first, |person| person.name());
         let is_latest = |refusal| last_login.is_none_or(|login| refusal < login);
         let mut diagnosis = Diagnosis::of(&account, &failures);
         if let Some(protection) = self.protection_of_name(&bases, last_login) {
             diagnosis = diagnosis.without_account(protection);
+        }
+        let is_silent = accounts::are_silent(&asked);
+        if is_silent {
+            diagnosis = diagnosis.without_response();
         }
         // Shadow mode answers nothing from the cache, so only the table of devices knows that a password has come again.
         if has_overflowed && shadow_listeners(&self.settings.load().config).next().is_some() {
@@ -134,7 +145,8 @@ impl Api {
             }
         };
         let explanation = concluded(Explanation { next, ..merged }, name, &diagnosis, &failures, &places);
-        Ok(Explanation { person, bind_names: names, directories, ..search.added_to(explanation) })
+        let explanation = if is_silent { explanation } else { search.added_to(explanation) };
+        Ok(Explanation { person, bind_names: names, directories, ..explanation })
     }
 
     async fn explain_short(&self, short: ShortHash) -> Result<Explanation, Unresolved> {
@@ -203,6 +215,7 @@ impl Api {
             // Every member has all wrong passwords, so the others are not asked for them.
             let cached = self.cached(NameQuery::Keys(&sought.keys));
             let remembered = cached.iter().flat_map(|cached| &cached.entries).map(WrongPassword::from).collect();
+            let remembered = self.still_wrong(remembered, &sought.keys);
             let last_login = cached.and_then(|cached| cached.last_good);
             let failures = Failures { devices, remembered, last_login, coverage, history: self.history(sought.id) };
             let mut account = self.account_report(&state, &upstream, last_login);
@@ -221,6 +234,17 @@ impl Api {
             truncated_by: cut_by.map(|limit| limit.to_string()),
             ..LockedAccounts::default()
         }
+    }
+
+    /// Leaves out the passwords that have logged in under another name since they failed.
+    fn still_wrong(&self, mut passwords: Vec<WrongPassword>, names: &[NameKey]) -> Vec<WrongPassword> {
+        let gate = &self.shared.gate;
+        for (digest, _) in
+            names.iter().flat_map(|name| gate.cache().accepted_under_other_names(*name, gate.time().now()))
+        {
+            passwords.retain(|password| password.bits != PasswordCounter::one(&digest));
+        }
+        passwords
     }
 
     fn cached(&self, query: NameQuery<'_>) -> Option<bind::Explanation> {

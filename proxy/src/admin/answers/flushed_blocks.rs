@@ -5,11 +5,10 @@
 
 use std::time::Duration;
 
-use bindproxy_core::decision::judge::Stop;
-use bindproxy_core::store::record::{Record, RecordKey};
-use bindproxy_core::time::{ProcessTick, Tick};
-use bindproxy_help_desk::api::{FlushedBlocks, StopReport};
+use bindproxy_core::time::ProcessTick;
+use bindproxy_help_desk::api::FlushedBlocks;
 
+use super::stopped_accounts::Block;
 use super::{Api, hints};
 
 /// Time limit for naming the users who remain blocked. It outlasts the wait for a member that does not answer.
@@ -24,24 +23,11 @@ pub(super) struct BlocksBefore {
     blocks: Vec<Block>,
 }
 
-struct Block {
-    account: RecordKey,
-    last_flush: Option<Tick>,
-    report: StopReport,
-}
-
 impl Api {
     /// Returns `None` if the configuration blocks no source.
     pub(super) fn blocks_before_flush(&self) -> Option<BlocksBefore> {
-        let soft_lockout = self.settings.load().config.soft_lockout.clone()?;
-        let extra_guesses = soft_lockout.guess_limit().filter(|_| self.is_enforcing())?;
-        let mut blocks = Vec::new();
-        for (account, record) in self.shared.gate.cache().records_with_prevented_lock() {
-            if let Some(report) = self.block_in(&record, extra_guesses) {
-                blocks.push(Block { account, last_flush: record.failures_forgotten_at(), report });
-            }
-        }
-        Some(BlocksBefore { extra_guesses, blocks })
+        let extra_guesses = self.enforced_guess_limit()?;
+        Some(BlocksBefore { extra_guesses, blocks: self.blocks(extra_guesses) })
     }
 
     pub(super) async fn blocks_after_flush(
@@ -64,17 +50,12 @@ impl Api {
             }
         }
         if still_blocked > 0 {
-            // Records hold no names, and after a restart no member may know the name of a blocked account.
             let limit = naming_limit(self.shared.clock.now().since(began));
             let named = tokio::time::timeout(limit, self.stopped_now()).await;
-            result.remaining = named.map(|(accounts, _)| accounts).unwrap_or_default();
+            result.remaining = named.map(|list| list.stopped).unwrap_or_default();
             result.more_may_remain = result.remaining.len() < still_blocked;
         }
         Some(result)
-    }
-
-    fn block_in(&self, record: &Record, extra_guesses: u32) -> Option<StopReport> {
-        self.stop_report(Stop::without_read(record, extra_guesses, self.shared.gate.time().now())?)
     }
 }
 

@@ -9,11 +9,12 @@ use bindproxy_status::Safety;
 use serde::{Deserialize, Serialize};
 
 use super::query::{self, Query};
-use super::{Api, upstreams};
+use super::{Answers, Api, upstreams};
 use crate::admin::api::Requester;
 use crate::bypass::BypassOrder;
 use crate::cluster::overview::{KnownMembers, Profile, RemovalError};
 use crate::cluster::peers::Gathered;
+use crate::spent_tokens::{Token, TokenList};
 use crate::upstream::safety::Circumstances;
 use crate::worker::Shared;
 
@@ -35,18 +36,30 @@ pub struct BypassCommand {
 pub(super) struct ProfileReply {
     bypass: BypassOrder,
     profile: Profile,
+    #[serde(default, skip_serializing_if = "TokenList::is_empty")]
+    spent_tokens: TokenList,
 }
 
 pub(super) fn reply(shared: &Shared, bypass: BypassOrder, members: KnownMembers) -> ProfileReply {
     shared.bypass.adopt(bypass, shared.clock.now());
     shared.overview.merge(members);
-    ProfileReply { bypass: shared.bypass.order(shared.clock.now()), profile: shared.overview.profile() }
+    ProfileReply {
+        bypass: shared.bypass.order(shared.clock.now()),
+        profile: shared.overview.profile(),
+        spent_tokens: shared.spent_tokens.list(),
+    }
 }
 
 impl Api {
-    /// Learns the other members' settings, the members that they know, and the latest bypass.
+    /// Learns the other members' settings, the members that they know, the latest bypass, and the spent tokens.
     pub async fn compare_members(&self) {
         self.exchange_profiles(KnownMembers::default(), COMPARISON_LIMIT).await;
+    }
+
+    /// Returns true if every member has confirmed the token. The others learn of it at their next comparison.
+    pub(super) async fn spend_at_others(&self, token: Token) -> bool {
+        let Answers { missing, .. } = self.ask_all(&Query::Spend { token }, true).await;
+        missing.is_empty() && self.absent_members().is_empty()
     }
 
     /// Returns the cluster with its missing members and their differences.
@@ -77,7 +90,10 @@ impl Api {
             let reply: Option<ProfileReply> = body.as_deref().and_then(query::decoded);
             let names = if reply.is_some() { &mut report.acknowledged } else { &mut report.too_old };
             names.push(name.clone());
-            reply.as_ref().inspect(|reply| bypass.adopt(reply.bypass, clock.now()));
+            if let Some(reply) = &reply {
+                bypass.adopt(reply.bypass, clock.now());
+                self.shared.spent_tokens.merge(reply.spent_tokens.clone(), clock.since_1970());
+            }
             profiles.push((name, reply.map(|reply| reply.profile)));
         }
         if let Some(cluster) = self.peers.report() {

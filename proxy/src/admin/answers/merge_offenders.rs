@@ -49,6 +49,13 @@ pub(super) struct View {
     /// The last time at which a member has gone with its devices. Releases up to 0.6.0 do not send it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) gap: Option<Age>,
+    /// The start of the earliest member whose devices this one has. Releases up to 0.9.0 do not send this and the next
+    /// field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) began: Option<Age>,
+    /// True if a restart has kept the member's counts, but not its devices.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_restarted: bool,
 }
 
 /// The extent of a member's record.
@@ -227,7 +234,7 @@ pub(super) fn merged(
     let mut offenders: Vec<Offender> =
         sums.into_iter().map(|((key, source), sum)| sum.offender(key, source, unlisted, views)).collect();
     for blocked in views.iter().flat_map(|(_, view)| &view.blocked) {
-        blocked.update_last_try(&mut offenders, applications);
+        blocked.add_to(&mut offenders, applications);
     }
     rank(&mut offenders);
     let answered = views.iter().map(|(node, _)| node.clone()).collect();
@@ -311,6 +318,8 @@ impl<'a> Sum<'a> {
             listener: self.latest.listener.clone(),
             suppressed: self.failures.saturating_add(elsewhere).saturating_sub(forwarded),
             held_back,
+            blocked: 0,
+            uncounted: 0,
             forwarded,
             barred,
             passwords,

@@ -24,6 +24,7 @@ use crate::config::SearchRule;
 use crate::metrics::cluster::MemberProblem;
 use crate::readiness::{Admission, Reach};
 use crate::relay::Relays;
+use crate::spent_tokens::Token;
 use crate::upstream::removed_servers;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
@@ -136,11 +137,7 @@ impl Api {
     }
 
     fn directory_lookup(&self) -> DirectoryLookup {
-        DirectoryLookup {
-            dialer: self.shared.dialer.clone(),
-            targets: self.settings.load().targets.clone(),
-            limit: LOOK_LIMIT,
-        }
+        DirectoryLookup::new(&self.shared, self.settings.load().targets.clone())
     }
 
     /// Adds the people behind the devices, and the names of their sources.
@@ -235,6 +232,7 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
             query::encoded(&age.map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX)))
         }
         Query::Stopped { extra_guesses } => query::encoded(&stopped_accounts::view(&shared.gate, extra_guesses)),
+        Query::Spend { token } => query::encoded(&shared.spent_tokens.spend(token, shared.clock.since_1970())),
         Query::Unknown => return Err(QueryError::Unknown),
     })
 }
@@ -371,6 +369,10 @@ impl AdminApi for Api {
 
     fn remove_member(&self, name: String, is_removed: bool) -> Awaited<'_, Result<ChangeReport, RemovalError>> {
         Box::pin(async move { self.remove_from_all(&name, is_removed).await })
+    }
+
+    fn share_spent(&self, token: Token) -> Awaited<'_, bool> {
+        Box::pin(self.spend_at_others(token))
     }
 
     fn check(&self) -> Awaited<'_, CheckReport> {

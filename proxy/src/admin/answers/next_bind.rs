@@ -14,9 +14,9 @@ use bindproxy_help_desk::words::counted;
 
 use super::Api;
 use super::accounts::Asked;
+use super::directory_lookup::LookupError;
 use crate::config::{CacheMode, Config, SprayingMode, UnresolvedNames};
 use crate::upstream::reader::ReadError;
-use crate::upstream::unpooled_reads::InquiryError;
 
 /// What a bind at one server would be judged by.
 pub(super) struct Basis {
@@ -58,9 +58,9 @@ impl Api {
                     bases.push(self.basis_of_account(state, upstream));
                     continue;
                 }
-                Err(InquiryError::Connect(_)) => continue,
-                Err(InquiryError::Read(ReadError::NotFound)) => Found::Nobody,
-                Err(InquiryError::Read(_)) => Found::Unreadable,
+                Err(LookupError::Connect(_) | LookupError::Down) => continue,
+                Err(LookupError::Read(ReadError::NotFound)) => Found::Nobody,
+                Err(LookupError::Read(_) | LookupError::Silent) => Found::Unreadable,
             };
             let record_key = |name| match found {
                 Found::Nobody => RecordKey::Name(name),

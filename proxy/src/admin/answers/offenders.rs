@@ -1,15 +1,16 @@
 //! Answers `offenders`, for the whole cluster.
 
 use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
 
 use bindproxy_core::stats;
-use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::store::ShortHash;
 use bindproxy_help_desk::api::{Offender, Offenders};
 
 use super::merge_offenders::{self, MAX_PAIRS, TYPING_ERRORS, View};
 use super::query::{Query, Wanted};
 use super::{Answers, Api, blocked};
+use crate::gate::Age;
 use crate::worker::Shared;
 
 /// The devices of so many names fit into one reply, if each comes through a few addresses.
@@ -22,7 +23,8 @@ impl Api {
         let Answers { mut views, missing } = self.ask_all(&query, view(&self.shared, MAX_PAIRS, within_seconds)).await;
         let mut list = self.merge_devices(&mut views, missing);
         // A phone that keeps trying is in the list again within a day.
-        let gap = views.iter().filter_map(|(_, view)| view.gap).min().filter(|gap| gap.duration() < stats::ACTIVE_FOR);
+        let period = within_seconds.map_or(stats::ACTIVE_FOR, Duration::from_secs);
+        let gap = latest_gap(&views).filter(|gap| gap.duration() < period);
         list.counted_since = gap.map(|gap| gap.date(self.shared.clock.since_1970()).rfc3339());
         let are_counts_partial = views.len() > 1 && (list.truncated || within_seconds.is_some());
         list.offenders.retain(|device| within_seconds.is_none_or(|within| device.last_seen_seconds_ago <= within));
@@ -71,6 +73,13 @@ impl Api {
     }
 }
 
+/// Returns the last time at which devices were lost. After a restart, that is the start of the earliest remaining ones.
+fn latest_gap(views: &[(String, View)]) -> Option<Age> {
+    let views = || views.iter().map(|(_, view)| view);
+    let began = views().filter_map(|view| view.began).max().filter(|_| views().any(|view| view.has_restarted));
+    views().filter_map(|view| view.gap).chain(began).min()
+}
+
 /// Returns this member's part of the answer.
 pub(super) fn view(shared: &Shared, limit: usize, within_seconds: Option<u64>) -> View {
     let now = shared.gate.time().now();
@@ -78,11 +87,15 @@ pub(super) fn view(shared: &Shared, limit: usize, within_seconds: Option<u64>) -
     let mut ranking = shared.gate.devices(|pair: &stats::Offender| is_recent(pair.last_seen), limit.min(MAX_PAIRS));
     let has_forgotten = ranking.forgotten_until.is_some_and(is_recent);
     ranking.truncated |= has_forgotten;
+    shared.gate.drop_accepted_passwords(&mut ranking);
     let mut view = View::of(&ranking, now);
     if has_forgotten {
         view.most_left_out = None;
     }
-    view.gap = shared.gate.extent().gap;
-    view.blocked = blocked::list(&shared.gate, |bind| bind.obstacle == Obstacle::Stopped);
+    let extent = shared.gate.extent();
+    view.gap = extent.gap;
+    view.began = Some(extent.began);
+    view.has_restarted = shared.gate.has_restored_counts();
+    view.blocked = blocked::list(&shared.gate, |bind| bind.stopped > 0);
     view
 }

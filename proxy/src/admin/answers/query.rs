@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::bypass::BypassOrder;
 use crate::cluster::overview::KnownMembers;
+use crate::spent_tokens::Token;
 
 /// The longest query that this member accepts.
 pub(super) const MAX_ACCEPTED_QUERY_BYTES: usize = 16 * 1024;
@@ -61,6 +62,8 @@ pub(super) enum Query {
     LastCheck,
     /// Follow this bypass and these changes of the members, and tell about yourself.
     Profile { bypass: BypassOrder, members: KnownMembers },
+    /// Reject this session or form of the status page from now on. Releases up to 0.9.0 do not know it.
+    Spend { token: Token },
     /// A query of a later version.
     #[serde(other)]
     Unknown,

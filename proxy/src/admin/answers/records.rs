@@ -139,6 +139,9 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
     for pair in &mut ranking.pairs {
         pair.is_name_hidden = pair.is_name_hidden && !is_spelled_out(&pair.name);
     }
+    if containing.is_none() {
+        ranking.forgotten_until = gate.drop_accepted_passwords(&mut ranking).max(ranking.forgotten_until);
+    }
     let forgotten = ranking.pairs.iter().filter_map(|pair| pair.forgotten_until).chain(ranking.forgotten_until);
     let extent = gate.extent();
     let mut complete = Complete {

@@ -38,7 +38,9 @@ impl Api {
         let mut devices = self.offenders_of_all(merge_offenders::MAX_PAIRS, Some(now.since(begin).as_secs())).await;
         // A member that is cut off has its share of the lockouts, and has not heard of the others' binds.
         let lacks_member = !missing.is_empty();
-        devices.counted_since = None;
+        // The report has a start of its own, which covers the devices unless a restart has kept only the counts.
+        let same_start = Date(since.0 + SAME_START.as_secs()).rfc3339();
+        devices.counted_since.take_if(|devices_since| *devices_since <= same_start);
         devices.missing.extend(missing);
         devices.missing.sort_unstable();
         devices.missing.dedup();

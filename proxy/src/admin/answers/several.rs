@@ -121,9 +121,18 @@ pub(super) fn each_once(people: impl IntoIterator<Item = Person>) -> Vec<Person>
     people.into_iter().filter(|person| seen.insert(person.dn.clone())).collect()
 }
 
-pub(super) fn several(mut people: Vec<Person>, truncated: bool) -> Unresolved {
+pub(super) fn several(people: Vec<Person>, truncated: bool) -> Unresolved {
+    Unresolved::Several(choice(people, truncated))
+}
+
+/// Like [`several`], for people who match only some words of a text.
+pub(super) fn suggested(people: Vec<Person>, truncated: bool) -> Unresolved {
+    Unresolved::Several(People { suggested: true, ..choice(people, truncated) })
+}
+
+fn choice(mut people: Vec<Person>, truncated: bool) -> People {
     people.sort_by(|one, other| one.name().cmp(other.name()));
     let truncated = truncated || people.len() > MAX_CHOICES;
     people.truncate(MAX_CHOICES);
-    Unresolved::Several(People { people, truncated })
+    People { people, truncated, suggested: false }
 }

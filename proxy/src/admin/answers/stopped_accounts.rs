@@ -1,13 +1,16 @@
 //! Lists the accounts for which the limit on guessing has stopped a source.
 //!
-//! Every member has the records of all accounts, but they hold no names. Those are known only where the guesses came.
+//! Every member has the records of all accounts, but they hold no names. Those are known only where the guesses came,
+//! and only until that member restarts.
 
 use std::collections::BTreeMap;
 
 use bindproxy_core::account::read;
 use bindproxy_core::decision::judge::Stop;
 use bindproxy_core::stats::obstacles::Obstacle;
-use bindproxy_help_desk::api::{LockedAccounts, StoppedAccount};
+use bindproxy_core::store::record::{Record, RecordKey};
+use bindproxy_core::time::Tick;
+use bindproxy_help_desk::api::{LockedAccounts, StopReport, StoppedAccount};
 
 use super::query::{Hex, Query};
 use super::{Api, hints};
@@ -16,38 +19,70 @@ use crate::gate::Gate;
 /// Each costs the directory a search.
 const MAX_LISTED: usize = 25;
 
+/// A block by the record of its account alone.
+pub(super) struct Block {
+    pub(super) account: RecordKey,
+    pub(super) last_flush: Option<Tick>,
+    pub(super) report: StopReport,
+}
+
 impl Api {
     pub(super) async fn locked_and_stopped(&self) -> LockedAccounts {
-        let (locked, (stopped, more_stopped)) = tokio::join!(self.locked_now(), self.stopped_now());
-        LockedAccounts { stopped, more_stopped, ..locked }
+        let (locked, LockedAccounts { stopped, more_stopped, unlisted_stopped, .. }) =
+            tokio::join!(self.locked_now(), self.stopped_now());
+        LockedAccounts { stopped, more_stopped, unlisted_stopped, ..locked }
     }
 
-    /// Also returns whether there may be more.
-    pub(super) async fn stopped_now(&self) -> (Vec<StoppedAccount>, bool) {
-        let settings = self.settings.load_full();
-        let Some(extra_guesses) = settings.config.soft_lockout.as_ref().and_then(|it| it.guess_limit()) else {
-            return (Vec::new(), false);
-        };
+    /// Returns `None` if the configuration blocks no source.
+    pub(super) fn enforced_guess_limit(&self) -> Option<u32> {
+        self.settings.load().config.soft_lockout.as_ref()?.guess_limit().filter(|_| self.is_enforcing())
+    }
+
+    pub(super) fn blocks(&self, extra_guesses: u32) -> Vec<Block> {
+        let mut blocks = Vec::new();
+        for (account, record) in self.shared.gate.cache().records_with_prevented_lock() {
+            if let Some(report) = self.block_in(&record, extra_guesses) {
+                blocks.push(Block { account, last_flush: record.failures_forgotten_at(), report });
+            }
+        }
+        blocks
+    }
+
+    pub(super) fn block_in(&self, record: &Record, extra_guesses: u32) -> Option<StopReport> {
+        self.stop_report(Stop::without_read(record, extra_guesses, self.shared.gate.time().now())?)
+    }
+
+    /// Returns a list that has only the blocked accounts.
+    pub(super) async fn stopped_now(&self) -> LockedAccounts {
+        let Some(extra_guesses) = self.enforced_guess_limit() else { return LockedAccounts::default() };
         let answers = self.ask_all(&Query::Stopped { extra_guesses }, view(&self.shared.gate, extra_guesses)).await;
         let names: BTreeMap<Hex, String> = answers.views.into_iter().flat_map(|(_, names)| names).collect();
-        let may_be_more = names.len() > MAX_LISTED || !answers.missing.is_empty();
+        let (stopped, read) = self.read_stopped(&names).await.unwrap_or_default();
+        let unlisted = self.blocks(extra_guesses).iter().filter(|block| !read.contains(&block.account)).count();
+        let more_stopped = unlisted > 0 || !answers.missing.is_empty();
+        LockedAccounts { stopped, more_stopped, unlisted_stopped: unlisted as u64, ..LockedAccounts::default() }
+    }
+
+    /// Also returns all accounts that were read. A new password may have ended the block of some.
+    async fn read_stopped(&self, names: &BTreeMap<Hex, String>) -> Option<(Vec<StoppedAccount>, Vec<RecordKey>)> {
         if names.is_empty() {
-            return (Vec::new(), may_be_more);
+            return None;
         }
         let lookup = self.directory_lookup();
         let asked = lookup.ask(|people, directory| {
             let owners = names.values().take(MAX_LISTED).filter_map(|name| people.owner_of(name, directory));
             owners.flat_map(|owner| owner.searches).collect()
         });
-        let Ok((server, found)) = asked.await else { return (Vec::new(), true) };
-        let mut stopped = BTreeMap::new();
+        let (server, found) = asked.await.ok()?;
+        let (mut stopped, mut accounts) = (BTreeMap::new(), Vec::new());
         for (entry, person) in lookup.with_persons(found.entries) {
             let Ok(state) = read::state(&entry, &found.directory, found.now) else { continue };
+            accounts.push(RecordKey::Account(state.account));
             let Some(mut stop) = self.account_report(&state, &server, None).stop else { continue };
-            hints::describe_stop(&mut stop, &settings, Some(&person), &person.dn);
+            hints::describe_stop(&mut stop, &self.settings.load(), Some(&person), &person.dn);
             stopped.insert(person.dn.clone(), StoppedAccount { sentence: stop.sentence(person.name()), person, stop });
         }
-        (stopped.into_values().collect(), may_be_more)
+        Some((stopped.into_values().collect(), accounts))
     }
 }
 

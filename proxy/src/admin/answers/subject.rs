@@ -10,7 +10,7 @@ use super::Api;
 use super::directory_lookup::{DirectoryLookup, Matches};
 use super::name_search::NameSearch;
 use super::pasted::{Pasted, folded};
-use super::several::{Listed, each_once, in_directory, several};
+use super::several::{Listed, each_once, in_directory, several, suggested};
 
 /// A pasted list with more entries is never taken for different names of one person.
 const MAX_NAMES_OF_ONE_PERSON: usize = 5;
@@ -78,10 +78,13 @@ impl Api {
         }
         let Listed { people, truncated } = self.people_in(&lookup, &lists).await;
         let people = each_once(people.into_iter().chain(owner));
-        // One match is enough if the text as a whole matches nothing: in `flush amoreau dlnid`, the first name has an
-        // account, and the second is a typo.
-        let is_list = people.len() > 1 || (!people.is_empty() && matches!(subject.fit, Fit::Literal { .. }));
-        if is_list { Err(several(people, truncated)) } else { Ok(subject) }
+        match subject.fit {
+            // One match is enough if the text as a whole matches nothing. `amoreau dlnid` is a list with a typo, and
+            // `Bob Miller` is not the account `bob`, but the two cannot be told apart.
+            Fit::Literal { .. } if !people.is_empty() => Err(suggested(people, truncated)),
+            Fit::Exact | Fit::Partial if people.len() > 1 => Err(several(people, truncated)),
+            Fit::Exact | Fit::Partial | Fit::Literal { .. } => Ok(subject),
+        }
     }
 
     async fn of_one_name(&self, lookup: &DirectoryLookup, who: &Pasted) -> Result<Subject, Unresolved> {

@@ -16,11 +16,12 @@ use bindproxy_core::stats::continuity::Continuity;
 use bindproxy_core::stats::days::{Counts, Day, Days};
 use bindproxy_core::stats::events::{Event, EventLog, RecordedEvent};
 use bindproxy_core::stats::joint::JointLockouts;
+use bindproxy_core::stats::lock_sightings::{BindAtLock, LockSightings};
 use bindproxy_core::stats::lockouts::Lockouts;
 use bindproxy_core::stats::obstacles::{BlockedBind, BlockedBinds, Obstacle};
 use bindproxy_core::stats::{Attempted, Device, Failed, Offender, Offenders, Ranking};
-use bindproxy_core::store::{NameKey, Source};
-use bindproxy_core::time::ProcessTick;
+use bindproxy_core::store::{NameKey, NameQuery, Source};
+use bindproxy_core::time::{ProcessTick, Tick};
 use parking_lot::Mutex;
 
 pub use self::inheritance::{Extent, Parcel};
@@ -43,6 +44,7 @@ pub(super) struct FailureStats {
     inherited_days: Mutex<Days>,
     devices: [Mutex<Offenders>; DEVICE_TABLES],
     blocked: Mutex<BlockedBinds>,
+    lock_sightings: Mutex<LockSightings>,
     /// By this process's binds alone.
     lockouts: Lockouts,
     joint_lockouts: JointLockouts,
@@ -68,6 +70,7 @@ impl FailureStats {
             days: (0..workers).map(|_| Mutex::default()).collect(),
             devices: std::array::from_fn(|_| Mutex::new(Offenders::new(PAIRS_PER_TABLE))),
             blocked: Mutex::default(),
+            lock_sightings: Mutex::default(),
             lockouts: Lockouts::default(),
             policy: ArcSwapOption::empty(),
             events: Mutex::new(EventLog::new(MAX_EVENTS)),
@@ -111,6 +114,13 @@ impl Gate {
     pub fn record_blocked(&self, name: &[u8], source: Source, obstacle: Obstacle) {
         let key = self.cache.hasher().name_key(name);
         self.failure_stats.blocked.lock().record(key, name, source, obstacle, self.time.now());
+    }
+
+    pub fn record_bind_at_lock(&self, key: NameKey, name: &[u8], source: Source, bind: BindAtLock) {
+        let now = self.time.now();
+        if !self.failure_stats.lock_sightings.lock().may_have_counted(key, bind, now) {
+            self.failure_stats.blocked.lock().note_uncounted(key, name, source, now);
+        }
     }
 
     pub fn note_refused_right_password(&self, name: &[u8], source: Source) {
@@ -165,6 +175,26 @@ impl Gate {
             (!names.is_empty()).then(|| table.lock().list(|pair| names.contains(&pair.key.short()), now))
         });
         lists.fold(Ranking::default(), Ranking::and).top(usize::MAX, now)
+    }
+
+    /// Takes out the attempts whose password has been accepted since. Returns the last bind of the pairs that are gone.
+    pub fn drop_accepted_passwords(&self, ranking: &mut Ranking) -> Option<Tick> {
+        let now = self.time.now();
+        let mut dropped_until = None;
+        for pair in std::mem::take(&mut ranking.pairs) {
+            if !pair.may_have_early_attempts() {
+                ranking.pairs.push(pair);
+                continue;
+            }
+            let accepted = self.cache.accepted_passwords(pair.key, now);
+            let cached = self.cache.explain(NameQuery::Keys(&[pair.key]), now).map(|it| it.entries).unwrap_or_default();
+            let last_seen = pair.last_seen;
+            match pair.without_early_attempts(&accepted, &cached) {
+                Some(rest) => ranking.pairs.push(rest),
+                None => dropped_until = dropped_until.max(Some(last_seen)),
+            }
+        }
+        dropped_until
     }
 
     /// Returns the failed binds that are due for an audit event, of about `limit` devices at most.

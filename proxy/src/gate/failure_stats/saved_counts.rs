@@ -62,6 +62,8 @@ pub(super) struct Custody {
     crashed_at: Option<Date>,
     /// Read from the file, and not restored yet.
     saved: Option<SavedCounts>,
+    /// True once the counts of an earlier run were restored, which has taken its devices along.
+    is_restored: bool,
 }
 
 impl Custody {
@@ -73,6 +75,7 @@ impl Custody {
             since: None,
             crashed_at: None,
             saved: None,
+            is_restored: false,
         }
     }
 
@@ -97,6 +100,11 @@ impl Gate {
         extent.began = extent.began.max(custody.since.map_or(Age(0), |since| self.age_of(since)));
         custody.crashed_at.inspect(|at| extent.note_gap(self.age_of(*at)));
         extent
+    }
+
+    /// Returns true if this process continues the counts of an earlier run, but not its devices.
+    pub fn has_restored_counts(&self) -> bool {
+        self.failure_stats.custody.lock().is_restored
     }
 
     fn age_of(&self, date: Date) -> Age {
@@ -124,6 +132,7 @@ impl Gate {
         let now = Date::of(self.clock.since_1970());
         let is_continued = stopped_at.is_some_and(|stopped| now.since(stopped) <= MAX_PAUSE);
         custody.id = id.unwrap_or(custody.id);
+        custody.is_restored = true;
         custody.add(
             handed_over,
             is_continued.then_some(since),

@@ -183,6 +183,9 @@ impl<'a> BindReport<'a> {
             None => Failed::Forwarded(passwords),
         };
         self.failed(credential.name, bind.name(), failed, self.session.worker.now());
+        if let Some(at_lock) = outcome.at_lock {
+            gate.record_bind_at_lock(credential.name, bind.name(), self.session.source, at_lock);
+        }
         if outcome.would_be_refused.is_some() && outcome.has_locked {
             gate.record_lockout(credential.name);
         }

@@ -137,7 +137,7 @@ fn account(explanation: &Explanation, now: Duration) -> Markup {
     let is_locked = accounts().any(|account| account.locked);
     html! {
         p {
-            @if explanation.can_log_in == Some(true) && explanation.finding != Finding::Guesses { "The account is not locked. " }
+            @if explanation.can_log_in == Some(true) { "The account is not locked. " }
             @if explanation.finding == Finding::Stopped { "bindproxy rejects even the correct password, because it cannot distinguish the user from an attacker. " }
             @if let Some(changed) = changed.and_then(|changed| words::distance(changed, now)) {
                 "The password was changed " (changed) ". "

@@ -1,12 +1,14 @@
 //! Devices that send wrong passwords: a card for each device of one person, and the table of all people.
 
+use std::time::Duration;
+
 use bindproxy_core::stats::ACTIVE_FOR;
 use bindproxy_help_desk::api::{Offenders, Origin};
 use maud::{Markup, html};
 
 use super::forms::{query, with_login};
 use crate::admin::answers::MAX_LOOKUPS_PER_REQUEST;
-use crate::status_page::words::{ago, counted, length, number, shortened};
+use crate::status_page::words::{age, ago, counted, length, number, shortened};
 
 /// The most places in one person's row.
 const MAX_PLACES_PER_ROW: usize = 3;
@@ -52,7 +54,8 @@ pub(super) fn card(origin: &Origin<'_>) -> Markup {
     html! {
         div.device.calm[has_ended || (!is_persistent && habit.is_none())] {
             h3 {
-                @if !is_persistent { "A login came " } @else if has_ended { "A device connected " } @else { "A device connects " }
+                @if !is_persistent { "A login came " } @else if origin.guesses() { "Attempts came " }
+                @else if has_ended { "A device connected " } @else { "A device connects " }
                 @if device.source_name.is_some() { "through " } @else { "from " } (place(origin)) " "
                 @if has_ended && is_persistent { span.tag.good { "no longer active" } }
                 @else if let Some(habit) = habit.filter(|_| !has_ended) { span.tag.warn { (habit) } }
@@ -67,8 +70,9 @@ pub(super) fn card(origin: &Origin<'_>) -> Markup {
                 div {
                     dt { "Rejected by bindproxy" }
                     dd {
-                        (counted(device.certainly_suppressed(), "time"))
+                        (counted(device.certainly_rejected(), "time"))
                         @if device.held_back > 0 { small { (number(device.held_back)) " of them throttled" } }
+                        @if device.blocked > 0 { small { (number(device.blocked)) " of them during a block" } }
                         small { (number(device.forwarded)) " more reached the directory" }
                     }
                 }
@@ -78,7 +82,7 @@ pub(super) fn card(origin: &Origin<'_>) -> Markup {
 }
 
 /// Lists the accounts that get old passwords or guesses. Above `most` rows, a link leads to the others.
-pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: Option<usize>) -> Markup {
+pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: Option<usize>, now: Duration) -> Markup {
     let mut senders = Origin::by_password(&offenders.offenders);
     senders.retain(|sender| sender.repeats() || sender.guesses());
     let mut accounts = Origin::by_account(senders.iter().flat_map(Origin::entries).copied());
@@ -110,6 +114,9 @@ pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: O
             }
             @if accounts.len() > shown {
                 p { a href="/status/people" { @if offenders.may_lack_devices() { "Show more" } @else { "Show all" } } }
+            }
+            @if let Some(age) = offenders.counted_since.as_ref().and_then(|since| age(since, now)) {
+                p.soft { "Counted since " (length(age.max(1))) " ago. Earlier devices appear with their next attempts." }
             }
             (missing(&offenders.missing))
         }
@@ -152,7 +159,7 @@ fn row(account: &Origin<'_>) -> Markup {
             }
             td data-l="Since" { (ago(device.first_seen_seconds_ago)) }
             td data-l="Last attempt" { (ago(device.last_seen_seconds_ago)) }
-            td.n data-l="Rejected" { (number(device.certainly_suppressed())) }
+            td.n data-l="Rejected" { (number(device.certainly_rejected())) }
         }
     }
 }

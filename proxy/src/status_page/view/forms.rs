@@ -1,10 +1,8 @@
-//! The forms: search, sign in, and forget failed logins.
+//! The forms: search, choose a user, and sign in.
 
-use bindproxy_help_desk::api::{FlushReport, People, Person};
+use bindproxy_help_desk::api::{People, Person};
 use maud::{DOCTYPE, Markup, html};
 
-use super::frame::token;
-use crate::status_page::visitor::Visitor;
 use crate::status_page::words::{self, shortened};
 
 /// The form at the top of each page. It has the focus where nothing was asked yet.
@@ -64,11 +62,11 @@ fn link_to(person: &Person) -> Markup {
 }
 
 /// Returns `path` with the parameter `name`.
-pub(super) fn query(path: &str, name: &str) -> String {
+pub(in crate::status_page) fn query(path: &str, name: &str) -> String {
     format!("{path}?name={}", percent_encoding::utf8_percent_encode(name, percent_encoding::NON_ALPHANUMERIC))
 }
 
-pub(in crate::status_page) fn sign_in(next: &str, form_token: &str, error: Option<&str>) -> Markup {
+pub(in crate::status_page) fn sign_in(next: &str, name: &str, form_token: &str, error: Option<&str>) -> Markup {
     html! {
         section.card.narrow id="answer" aria-labelledby="a" {
             h1 id="a" { "Sign in" }
@@ -78,59 +76,13 @@ pub(in crate::status_page) fn sign_in(next: &str, form_token: &str, error: Optio
                 input type="hidden" name="token" value=(form_token);
                 input type="hidden" name="next" value=(next);
                 label for="name" { "Name" }
-                input id="name" name="name" autocomplete="username" autocapitalize="none" spellcheck="false" required
-                    autofocus;
+                input id="name" name="name" value=(name) autocomplete="username" autocapitalize="none" spellcheck="false"
+                    required autofocus[name.is_empty()];
                 label for="password" { "Password" }
-                input id="password" name="password" type="password" autocomplete="current-password" required;
+                input id="password" name="password" type="password" autocomplete="current-password" required
+                    autofocus[!name.is_empty()];
                 div { button.button { "Sign in" } }
             }
-        }
-    }
-}
-
-/// Asks before failures are forgotten.
-pub(in crate::status_page) fn forget(name: &str, visitor: &Visitor) -> Markup {
-    html! {
-        section.card id="answer" aria-labelledby="a" {
-            h1 id="a" { "Clear the cached failures for " (shortened(name)) "?" }
-            p {
-                "All proxies clear the incorrect passwords that they have cached for this name. The next login is \
-                 forwarded to the directory, so a device with an old password causes one more failure."
-            }
-            p { "If an application was blocked after too many guesses, it works again, and the attacker can resume \
-                 guessing." }
-            form.foot method="post" action="/status/forget" {
-                (token(visitor))
-                input type="hidden" name="name" value=(name);
-                button.button { "Clear failures" }
-                a.button.quiet href=(query("/status", name)) { "Cancel" }
-            }
-        }
-    }
-}
-
-pub(in crate::status_page) fn forgotten(name: &str, report: &FlushReport) -> Markup {
-    let FlushReport { names, acknowledged, unreachable, removed, lasting, no_match: _, blocks } = report;
-    // The number of removed entries is a number of passwords only if there is one name, or at most one entry. One
-    // password that was sent as `CORP\alice` and as `alice@corp.example` has two entries.
-    let is_exact = names.len() < 2 || *removed < 2;
-    let what = if is_exact { words::counted(*removed, "incorrect password") } else { "the cached failures".to_owned() };
-    html! {
-        section.card id="answer" aria-labelledby="a" {
-            h1 id="a" { "Cleared: " (what) " for " (shortened(name)) }
-            @if unreachable.is_empty() {
-                p { (if acknowledged.len() > 1 { "All proxies have" } else { "bindproxy has" }) " cleared them." }
-            } @else {
-                p.error role="alert" {
-                    "Not reached: " (unreachable.join(", ")) ". "
-                    @if *lasting { "They clear the failures as soon as they reconnect." }
-                    @else { "Repeat this with the full name." }
-                }
-            }
-            @for block in blocks.iter().flat_map(|blocks| &blocks.ended) {
-                p { (block.ended_sentence()) }
-            }
-            p { a href=(query("/status", name)) { "Back to the answer" } }
         }
     }
 }

@@ -30,7 +30,7 @@ pub(in crate::status_page) struct Frame {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::status_page) enum Logins {
     Work,
-    /// Every server that is in use is sick, or has just failed and does not count as down yet.
+    /// A server hangs, or every server in use is degraded or has just failed, and does not count as down yet.
     MayFail,
     Fail,
 }
@@ -96,7 +96,7 @@ fn session(visitor: &Visitor, logins: Logins) -> Markup {
                 }
             }
             @if let Some(login) = &visitor.login { span { (login) } }
-            @if visitor.can_sign_out {
+            @if visitor.session.is_some() {
                 form method="post" action="/status/logout" {
                     (token(visitor))
                     button.link { "Sign out" }

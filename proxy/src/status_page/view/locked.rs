@@ -1,7 +1,7 @@
 //! The people whose accounts the directory has locked, or the proxies have stopped.
 
 use bindproxy_help_desk::api::{LockedAccount, LockedAccounts, StoppedAccount};
-use bindproxy_help_desk::words::{MORE_MAY_BE_STOPPED, locks_may_be_missing};
+use bindproxy_help_desk::words::locks_may_be_missing;
 use maud::{Markup, html};
 
 use super::devices::place;
@@ -12,7 +12,8 @@ use crate::status_page::words;
 const MAX_SOURCES_PER_ROW: usize = 3;
 
 pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Markup {
-    let LockedAccounts { accounts, truncated, truncated_by, error, stopped, more_stopped } = locked;
+    let LockedAccounts { accounts, truncated, truncated_by, error, stopped, more_stopped, unlisted_stopped: _ } =
+        locked;
     let only_stopped = stopped.iter().filter(|one| accounts.iter().all(|other| other.person.dn != one.person.dn));
     let people = accounts.len() + only_stopped.count();
     html! {
@@ -34,11 +35,11 @@ pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Mar
             }
             @if let Some(error) = error {
                 p { "Unknown: " (error) }
-            } @else if people == 0 && !truncated {
+            } @else if locked.has_no_one() {
                 p { "No one." }
             }
             @if *truncated { p.soft { (locks_may_be_missing(truncated_by.as_deref())) } }
-            @if *more_stopped { p.soft { (MORE_MAY_BE_STOPPED) } }
+            @if let Some(sentence) = locked.missing_blocks() { p { (sentence) } }
         }
     }
 }

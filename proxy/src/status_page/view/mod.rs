@@ -2,6 +2,7 @@
 
 mod answer;
 mod bars;
+pub(super) mod clearing;
 pub(super) mod devices;
 pub(super) mod forms;
 pub(super) mod frame;

@@ -6,7 +6,8 @@ use bindproxy_help_desk::api::{Explanation, LockedAccounts, Offender, Offenders,
 use bindproxy_status::PodStatus;
 use maud::{Markup, html};
 
-use super::{answer, devices, forms, health, locked};
+use super::{answer, clearing, devices, forms, health, locked};
+use crate::status_page::receipt::Receipt;
 use crate::status_page::visitor::Visitor;
 use crate::status_page::words::shortened;
 
@@ -17,6 +18,8 @@ pub(in crate::status_page) struct Overview<'a> {
     /// The name to look up; empty on the first visit.
     pub name: &'a str,
     pub explained: Option<Result<Explanation, Unresolved>>,
+    /// Set on the page that follows a clear.
+    pub receipt: Option<Receipt>,
     pub locked: LockedAccounts,
     pub offenders: Offenders,
     pub status: StatusReport,
@@ -31,12 +34,12 @@ pub(in crate::status_page) struct Overview<'a> {
 impl Overview<'_> {
     /// Returns the title and the contents of the page.
     pub(in crate::status_page) fn page(self, visitor: &Visitor) -> (String, Markup) {
-        let Self { name, explained, mut locked, mut offenders, status, pod, spraying, report, now } = self;
+        let Self { name, explained, receipt, mut locked, mut offenders, status, pod, spraying, report, now } = self;
         let [who_is_locked, which_accounts] = match &explained {
             Some(Ok(_)) => ["Who else is locked out?", "Which other accounts receive old passwords or guesses?"],
             Some(Err(_)) | None => ["Who is locked out now?", "Which accounts receive old passwords or guesses?"],
         };
-        let (title, found) = match &explained {
+        let (mut title, mut found) = match &explained {
             None => ("Who cannot log in?".to_owned(), html! {}),
             Some(Ok(explanation)) => {
                 let is_own =
@@ -44,17 +47,27 @@ impl Overview<'_> {
                 offenders.offenders.retain(|device| !is_own(device));
                 if let Some(person) = &explanation.person {
                     locked.accounts.retain(|account| account.person.dn != person.dn);
-                    locked.stopped.retain(|account| account.person.dn != person.dn);
+                    let listed = locked.stopped.extract_if(.., |account| account.person.dn == person.dn).count();
+                    if listed == 0 && explanation.stop.is_some() && locked.unlisted_stopped > 0 {
+                        locked.unlisted_stopped -= 1;
+                        locked.more_stopped = locked.unlisted_stopped > 0 || !explanation.missing.is_empty();
+                    }
                 }
                 (explanation.sentence.clone(), answer::answer(explanation, visitor, now))
             }
             Some(Err(unresolved)) => unknown(name, unresolved),
         };
+        if let Some(receipt) = &receipt {
+            let who = clearing::who(name, explained.as_ref().and_then(|explained| explained.as_ref().ok()));
+            let (result, card) = clearing::result(receipt, &who, now);
+            title = format!("{result}. {title}");
+            found = html! { (card) (found) };
+        }
         let contents = html! {
             (forms::search((!name.is_empty()).then_some(name)))
             (found)
             (locked::table(&locked, who_is_locked))
-            (devices::people(&offenders, which_accounts, Some(MAX_OVERVIEW_PEOPLE)))
+            (devices::people(&offenders, which_accounts, Some(MAX_OVERVIEW_PEOPLE), now))
             div.two { (health::logins(&status, spraying)) (health::protection(&report, &pod, now)) }
         };
         (title, contents)
@@ -62,11 +75,16 @@ impl Overview<'_> {
 }
 
 /// Returns the title and the contents of the answer about somebody who was not found.
-pub(in crate::status_page) fn unknown(name: &str, unresolved: &Unresolved) -> (String, Markup) {
+fn unknown(name: &str, unresolved: &Unresolved) -> (String, Markup) {
     let short = shortened(name);
     let (title, advice) = match unresolved {
         Unresolved::Several(people) if people.people.is_empty() => {
             ("Which user do you mean?".to_owned(), bindproxy_help_desk::words::NOBODY_IN_LIST.to_owned())
+        }
+        Unresolved::Several(people) if people.suggested => {
+            let title = format!("No user has the name {short}.");
+            let contents = forms::similar(&title, &people.people);
+            return (title, contents);
         }
         Unresolved::Several(people) => return ("Which user do you mean?".to_owned(), forms::choice(name, people)),
         Unresolved::Nobody { similar } => {

@@ -228,6 +228,7 @@ fn shown_beside(
     let overview = Overview {
         name,
         explained,
+        receipt: None,
         locked: LockedAccounts {
             accounts: vec![locked(paul, Some(23 * MINUTE), vec![guesses]), locked(scan, None, Vec::new())],
             ..LockedAccounts::default()
@@ -243,7 +244,7 @@ fn shown_beside(
         login: Some("jweber".to_owned()),
         role: Role::Flusher,
         form_token: "token".to_owned(),
-        can_sign_out: true,
+        session: Some(crate::spent_tokens::Token { id: 1, ends: 1 }),
     };
     let (title, contents) = overview.page(&visitor);
     let frame = Frame { cluster: Some("mail/corp".to_owned()), logins: Logins::Work, now: 1_797_516_501 };
@@ -303,7 +304,7 @@ fn a_locked_account_and_several_people() {
     let html = shown("paul.html", "popescu", Some(Ok(locked)));
     assert!(html.contains("Paul Popescu is locked out for 23 minutes") && html.contains("5 different passwords"));
     let people = vec![person("mkeller", "Maria Keller"), person("akeller", "Anton Keller")];
-    let several = Unresolved::Several(People { people, truncated: false });
+    let several = Unresolved::Several(People { people, truncated: false, suggested: false });
     assert!(shown("keller.html", "keller", Some(Err(several))).contains("2 people match “keller”"));
     assert!(shown("nobody.html", "", None).contains("Who is locked out now?"));
 }
@@ -348,7 +349,7 @@ fn the_list_has_no_typing_errors_and_no_long_names() {
     let in_a_full_table = Offender { overcount: 4, ..named("slipped", 4) };
     let long = Offender { short_hash: "~1a2b3c4d".to_owned(), ..named(&"W".repeat(500), 9) };
     let offenders = Offenders { offenders: vec![named("slipped", 0), in_a_full_table, long], ..Offenders::default() };
-    let html = super::devices::people(&offenders, "", None).into_string();
+    let html = super::devices::people(&offenders, "", None, NOW).into_string();
     assert!(html.contains(">1 name<") && !html.contains("slipped"), "{html}");
     assert!(html.contains("WW…</a>") && !html.contains(&"W".repeat(100)), "{html}");
 }
@@ -358,7 +359,7 @@ fn only_accounts_count_as_people_and_no_login_stands_twice() {
     let alice = device(Person { display_name: None, ..person("alice", "") }, "10.0.0.7", "VPN", 9, 60, 1);
     let gone = Offender { person: None, ..device(person("gone", ""), "10.0.0.7", "VPN", 9, 60, 1) };
     let offenders = Offenders { offenders: vec![alice, gone], ..Offenders::default() };
-    let html = super::devices::people(&offenders, "", None).into_string();
+    let html = super::devices::people(&offenders, "", None, NOW).into_string();
     assert!(html.contains(">1 person and 1 other name<") && html.matches(">alice<").count() == 1, "{html}");
 }
 
@@ -405,6 +406,6 @@ fn nobody_can_write_html() {
     let html = shown("evil.html", EVIL, Some(Ok(explained)));
     assert!(html.matches("&lt;script&gt;&quot;").count() > 10 && html.contains("<code>grep &lt;script"));
     assert!(!html.contains("<script") && !html.contains("\"'&"));
-    let several = Unresolved::Several(People { people: vec![person], truncated: true });
+    let several = Unresolved::Several(People { people: vec![person], truncated: true, suggested: false });
     assert!(!shown("evil.html", EVIL, Some(Err(several))).contains("<script"));
 }

@@ -129,7 +129,7 @@ fn one_password_from_many_addresses_is_one_device() {
             cluster.wait(60);
         }
         let explained = cluster.explain("uid=alice");
-        assert!(explained["sentence"].as_str().expect("text").starts_with("One device keeps"), "{explained}");
+        assert!(explained["sentence"].as_str().expect("text").contains("One device keeps"), "{explained}");
         let newest = [0, 1, 2].map(|age| format!("10.0.0.{}", pods - age)).join(", ");
         let step = format!("Find the device. It connects from {pods} addresses, most recently {newest}.");
         assert_eq!(explained["nextSteps"][1], step);

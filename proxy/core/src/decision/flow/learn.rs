@@ -13,6 +13,7 @@ use crate::decision::accounts::{Found, Read};
 use crate::decision::ask_owner::RETRY_PAUSE;
 use crate::decision::step::{BindOutcome, Driver, FlowError, Step};
 use crate::decision::unprotected::UnprotectedAttempt;
+use crate::stats::lock_sightings::BindAtLock;
 use crate::store::sprays::SprayEvidence;
 use crate::store::{Outcome, PolicyError, Verdict, VerdictClass};
 
@@ -124,6 +125,7 @@ impl<D: Driver> FlowContext<'_, D> {
             has_locked: sent.has_locked(after),
             is_idle_lock,
             has_helped_to_lock: refused.is_some_and(|it| it.has_helped_to_lock()),
+            at_lock: refused.and_then(|it| BindAtLock::of(sent.at, it.before, it.after)),
             clock_sample: refused.and_then(|it| Some(ClockSample { written: it.failed_at()?, elapsed: it.elapsed })),
             unprotected: has_failed_in_burst.then_some(UnprotectedAttempt::TooManyLogins),
             invisible,

@@ -9,12 +9,9 @@ use super::limit::StoppedSources;
 use crate::account::decide::{self, CurrentVersion, RememberedFailure, RetryDecision};
 use crate::account::{AccountState, PasswordVersion, TIMESTAMP_ROUNDING};
 use crate::decision::accounts::Found;
-use crate::store::PasswordTag;
 use crate::store::record::SourceTag;
+use crate::store::{PasswordTag, USUAL_ANSWER_TIME};
 use crate::time::Tick;
-
-/// A directory usually answers a bind within this time.
-const USUAL_ANSWER_TIME: Duration = Duration::from_secs(1);
 
 /// A failure in the negative cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,0 +1,59 @@
+//! Takes the attempts with a password that was accepted later out of a device.
+//!
+//! Alice tries her new password three times before it is set, and then logs in with it. Her address has repeated an
+//! incorrect password, but there is no device to find.
+
+use super::failed::Tally;
+use super::password_counter::PasswordCounter;
+use super::ranking::Offender;
+use crate::store::{AcceptedPassword, Digest, EntryExplanation, PasswordTrace, USUAL_ANSWER_TIME};
+
+/// The accepted password and two typos. More passwords are guesses, whose bits look like any password.
+const MAX_PASSWORDS: u32 = 3;
+/// With more binds of several passwords, one of them comes from a device.
+const MAX_TYPED_BINDS: u64 = 12;
+
+impl Offender {
+    /// Returns true if the pair repeats an incorrect password, and has few enough for [`Self::without_early_attempts`].
+    pub fn may_have_early_attempts(&self) -> bool {
+        let passwords = self.tally.wrong_passwords.number(u64::MAX);
+        (1..=MAX_PASSWORDS).contains(&passwords) && self.wrong_binds() > u64::from(passwords)
+    }
+
+    /// Returns what is left of the pair, if anything. `cached` has the failures of its name.
+    pub fn without_early_attempts(self, accepted: &[AcceptedPassword], cached: &[EntryExplanation]) -> Option<Self> {
+        let has_sent = |digest: &Digest| self.tally.wrong_passwords.includes(PasswordCounter::one(digest));
+        let is_own = |accepted: &&AcceptedPassword| match accepted.known_by {
+            PasswordTrace::Digest(digest) => accepted.at >= self.first_seen && has_sent(&digest),
+            PasswordTrace::Failure { source, at } => {
+                source == self.source.tag()
+                    && self.first_seen <= at.after(USUAL_ANSWER_TIME)
+                    && at <= self.last_seen.next()
+            }
+        };
+        let early =
+            accepted.iter().filter(is_own).max_by_key(|it| (matches!(it.known_by, PasswordTrace::Digest(_)), it.at));
+        let Some(early) = early else { return Some(self) };
+        let typos = u64::from(self.tally.wrong_passwords.number(u64::MAX).saturating_sub(1));
+        let is_early =
+            |digest: &Digest| matches!(early.known_by, PasswordTrace::Digest(it) if it.password() == digest.password());
+        let others = || cached.iter().filter(|it| !is_early(&it.digest) && has_sent(&it.digest));
+        // A pair has no count for each password. Only the cache shows whether a phone at this address repeats another one.
+        let has_device =
+            others().any(|it| it.hits > 0 || it.level > 1) || (typos > 0 && self.wrong_binds() > MAX_TYPED_BINDS);
+        let ends_with_typo =
+            others().any(|it| it.stamp.at() > early.at && it.stamp.at().after(USUAL_ANSWER_TIME) >= self.last_seen);
+        if has_device || (self.last_seen > early.at && !ends_with_typo) {
+            return Some(self);
+        }
+        let has_unchecked = self.tally.passwords != self.tally.wrong_passwords;
+        let (held_back, barred) = if has_unchecked { (self.tally.held_back, self.tally.barred) } else { (0, 0) };
+        let tally = Tally { forwarded: typos + barred, held_back, barred, ..self.tally };
+        let failures = typos + held_back + barred;
+        (failures > 0).then_some(Self { failures: failures + self.overcount, tally, ..self })
+    }
+
+    fn wrong_binds(&self) -> u64 {
+        (self.failures - self.overcount).saturating_sub(self.tally.held_back).saturating_sub(self.tally.barred)
+    }
+}

@@ -1,0 +1,56 @@
+//! The result of a clear. It travels in the address of the result page, so that every member can show it, and a reload
+//! repeats nothing.
+
+use bindproxy_help_desk::api::{FlushReport, StopReport, Unresolved};
+use serde::{Deserialize, Serialize};
+
+use super::cookie::Signer;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Receipt {
+    /// In seconds since 1970.
+    pub at: u64,
+    pub outcome: Outcome,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) enum Outcome {
+    Cleared {
+        unreachable: Vec<String>,
+        /// See [`FlushReport::lasting`].
+        lasting: bool,
+        /// A sentence for each block.
+        ended_blocks: Vec<String>,
+    },
+    /// The name is not that of exactly one user.
+    NoMatch,
+    /// The form was sent before, and this member does not have that result.
+    Repeated,
+}
+
+impl Outcome {
+    pub(super) fn of(flushed: Result<FlushReport, Unresolved>) -> Self {
+        match flushed {
+            Ok(FlushReport { no_match: None, unreachable, lasting, blocks, .. }) => {
+                let ended_blocks = blocks.iter().flat_map(|it| &it.ended).map(StopReport::ended_sentence).collect();
+                Self::Cleared { unreachable, lasting, ended_blocks }
+            }
+            Ok(_) | Err(_) => Self::NoMatch,
+        }
+    }
+}
+
+impl Receipt {
+    /// The signature covers `name`, or a link could claim that another user's failures were cleared.
+    pub(super) fn sealed(&self, name: &str, signer: &Signer) -> String {
+        signer.seal(&purpose(name), self)
+    }
+
+    pub(super) fn opened(text: &str, name: &str, signer: &Signer) -> Option<Self> {
+        signer.open(&purpose(name), text)
+    }
+}
+
+fn purpose(name: &str) -> String {
+    format!("receipt for {}", name.trim())
+}

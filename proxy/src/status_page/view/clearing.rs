@@ -1,0 +1,73 @@
+//! The question before failures are cleared, and the result.
+
+use std::time::Duration;
+
+use bindproxy_help_desk::api::Explanation;
+use maud::{Markup, html};
+
+use super::forms::query;
+use super::frame::token;
+use crate::status_page::receipt::{Outcome, Receipt};
+use crate::status_page::visitor::Visitor;
+use crate::status_page::words::{ago, shortened};
+
+/// Returns the user who has exactly this name, or else the name.
+pub(in crate::status_page) fn who(name: &str, explained: Option<&Explanation>) -> String {
+    let person = explained.filter(|it| !it.suggested).and_then(|it| it.person.as_ref());
+    shortened(&person.map_or_else(|| name.to_owned(), ToString::to_string)).into_owned()
+}
+
+pub(in crate::status_page) fn question(name: &str, who: &str, form: u64, visitor: &Visitor) -> Markup {
+    html! {
+        section.card id="answer" aria-labelledby="a" {
+            h1 id="a" { "Clear the cached failures for " (who) "?" }
+            p {
+                "All proxies clear the incorrect passwords that they have cached for this user, so a device with an old \
+                 password can cause one more failure. This does not unlock the account in the directory."
+            }
+            p { "If an application was blocked after too many guesses, the block ends, and the attacker can resume \
+                 guessing." }
+            // The address has the name too, so that a visitor whose session has ended returns here after the sign-in.
+            form.foot method="post" action=(query("/status/forget", name)) {
+                (token(visitor))
+                input type="hidden" name="form" value=(form);
+                input type="hidden" name="name" value=(name);
+                button.button { "Clear failures" }
+                a.button.quiet href=(query("/status", name)) { "Cancel" }
+            }
+        }
+    }
+}
+
+/// Returns the beginning of the title, and the card above the fresh answer.
+pub(super) fn result(Receipt { at, outcome }: &Receipt, who: &str, now: Duration) -> (&'static str, Markup) {
+    let title = match outcome {
+        Outcome::Cleared { .. } => "Cleared",
+        Outcome::NoMatch => "Nothing to clear",
+        Outcome::Repeated => "Already sent",
+    };
+    let card = html! {
+        section.card role="status" aria-labelledby="c" {
+            div.head {
+                h2 id="c" { (title) @if let Outcome::Cleared { .. } = outcome { ": the cached failures for " (who) } }
+                span { (ago(now.as_secs().saturating_sub(*at))) }
+            }
+            @match outcome {
+                Outcome::Cleared { unreachable, lasting, ended_blocks } => {
+                    @if !unreachable.is_empty() {
+                        p.error role="alert" {
+                            "Not reached: " (unreachable.join(", ")) ". "
+                            @if *lasting { "They clear the failures as soon as they reconnect." }
+                            @else { "Repeat this with the full name." }
+                        }
+                    }
+                    @for sentence in ended_blocks { p { (sentence) } }
+                }
+                Outcome::NoMatch => p { "Clearing failures needs the exact name of one user." },
+                Outcome::Repeated => p { "This form was sent before, so nothing was cleared again." },
+            }
+            p.soft { "The answer below is the current one." }
+        }
+    };
+    (title, card)
+}

@@ -1,0 +1,85 @@
+//! Tells a directory server that hangs from one that is busy with a slow search, for the help desk's searches.
+//!
+//! The health checks need longer, and an answer takes several searches in a row, each of which would wait for its own
+//! time limit. So a slow search starts a probe at every server. A server is silent while its probe is overdue.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_core::account::Directory;
+use bindproxy_core::time::ProcessTick;
+use parking_lot::Mutex;
+
+use super::connection::connect::Dialer;
+use super::server::permits::Permits;
+use super::targets::Targets;
+use super::unpooled_reads;
+use crate::codec::search::Search;
+
+/// A search that ends within this time causes no probe.
+const PROBE_AFTER: Duration = Duration::from_millis(500);
+const SILENT_AFTER: Duration = Duration::from_secs(2);
+/// The least time from an answered probe to the next, during one search.
+const PROBE_PAUSE: Duration = Duration::from_secs(2);
+const PROBE_LIMIT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+#[derive(Clone, Copy)]
+enum Probe {
+    Sent(ProcessTick),
+    Answered(ProcessTick),
+}
+
+/// The latest probe of each server, by its name.
+#[derive(Default)]
+pub struct Probes(Mutex<HashMap<Arc<str>, Probe>>);
+
+impl Probes {
+    pub fn is_silent(&self, server: &str, now: ProcessTick) -> bool {
+        matches!(self.0.lock().get(server), Some(Probe::Sent(at)) if now.since(*at) >= SILENT_AFTER)
+    }
+
+    /// Completes as soon as `server` is silent, which may be never.
+    pub async fn until_silent(self: &Arc<Self>, server: &str, dialer: &Arc<Dialer>, targets: &Targets) {
+        let began = dialer.clock.now();
+        while !self.is_silent(server, dialer.clock.now()) {
+            if dialer.clock.now().since(began) >= PROBE_AFTER {
+                self.probe_all(began, dialer, targets);
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Probes the other servers too, or a search would wait for each one that hangs in turn.
+    fn probe_all(self: &Arc<Self>, began: ProcessTick, dialer: &Arc<Dialer>, targets: &Targets) {
+        let Some(reader) = &targets.reader else { return };
+        let (now, permits) = (dialer.clock.now(), Permits::new(u32::MAX));
+        let mut probes = self.0.lock();
+        probes.retain(|_, probe| !matches!(probe, Probe::Answered(at) if *at < began || now.since(*at) >= PROBE_PAUSE));
+        for target in targets.iter() {
+            let Some(permit) = permits.try_take().filter(|_| !probes.contains_key(&target.name)) else { continue };
+            probes.insert(target.name.clone(), Probe::Sent(now));
+            let (this, dialer, target, reader) = (self.clone(), dialer.clone(), target.clone(), reader.clone());
+            tokio::spawn(async move {
+                // An error ends the silence too: the search that waits reports its own.
+                let _ = unpooled_reads::ask(&dialer, &target, permit, &reader, base_entry, PROBE_LIMIT).await;
+                this.end(&target.name, dialer.clock.now());
+            });
+        }
+    }
+
+    fn end(&self, server: &Arc<str>, now: ProcessTick) {
+        // A probe that has timed out must not delay the next one.
+        if self.is_silent(server, now) {
+            self.0.lock().remove(server);
+        } else {
+            self.0.lock().insert(server.clone(), Probe::Answered(now));
+        }
+    }
+}
+
+/// The rootDSE would not do, because a server answers it while its database hangs.
+fn base_entry(directory: &Directory) -> Vec<Search> {
+    directory.base_dns.iter().take(1).map(|base| Search::of_entry(base, &["1.1"])).collect()
+}
