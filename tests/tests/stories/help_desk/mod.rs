@@ -1,6 +1,8 @@
 //! Stories in which the help desk asks `explain` and `report`, in both modes. The answers are compared with what has really
 //! happened, and with what the next bind meets.
 
+mod blocks;
+mod listing;
 mod oracle;
 mod story;
 
@@ -11,13 +13,14 @@ use bindproxy_tests::coverage::Coverage;
 use bindproxy_tests::reading::ask;
 use serde_json::Value;
 
+use self::listing::Listing;
 use self::oracle::{Bind, Truth};
 use self::story::{Probe, Step};
 use crate::directory::Directory;
 use crate::fixture::{FIRST_PASSWORD, Fixture, NO_ANSWER, Place, Way};
 use crate::oracle::history::SLOW;
 use crate::play::PAUSE;
-use crate::setup::SHORT_MAX_TTL_SECONDS;
+use crate::setup::{SHORT_MAX_TTL_SECONDS, Setup};
 
 /// After this time, gossip has arrived and no member goes by a read from before the last step.
 const HEARD: Duration = Duration::from_millis(1_500);
@@ -27,7 +30,16 @@ const STEADY: Duration = Duration::from_millis(SHORT_MAX_TTL_SECONDS * 1_000 + 6
 /// Returns how many answers were checked. The error has the false statements and the story.
 pub(crate) fn play(directory: &'static dyn Directory, seed: u64) -> Result<Coverage, String> {
     let (setup, steps) = story::draw(seed, directory.rights());
-    let fixture = Fixture::set(directory, &format!("h{seed:x}"), setup.clone());
+    play_steps(directory, &format!("h{seed:x}"), &setup, &steps)
+}
+
+fn play_steps(
+    directory: &'static dyn Directory,
+    name: &str,
+    setup: &Setup,
+    steps: &[Step],
+) -> Result<Coverage, String> {
+    let fixture = Fixture::set(directory, name, setup.clone());
     let passwords = vec!["initial".to_owned(), FIRST_PASSWORD.to_owned()];
     let mut play = Play {
         fixture,
@@ -37,7 +49,7 @@ pub(crate) fn play(directory: &'static dyn Directory, seed: u64) -> Result<Cover
         coverage: Coverage::default(),
         falsehoods: Vec::new(),
     };
-    for &step in &steps {
+    for &step in steps {
         play.lines.push(format!("{:6.2} {step:?}", play.fixture.tap.now()));
         play.step(step);
     }
@@ -86,23 +98,27 @@ impl Play {
             Step::Flush(way) => {
                 self.fixture.proxies.flush(way.member, self.fixture.dn());
                 self.truth.forget();
+                self.ask(way, Probe::Right, Duration::ZERO);
             }
             Step::Restart { member } => {
                 self.fixture.proxies.restart(member);
                 self.truth.forget();
                 self.truth.has_restarted = true;
+                self.ask(self.truth.last_way(member), Probe::Right, HEARD);
             }
-            Step::Ask { way, probe, is_late } => self.ask(way, probe, is_late),
+            Step::Ask { way, probe, is_late } => self.ask(way, probe, if is_late { STEADY } else { HEARD }),
         }
     }
 
-    fn ask(&mut self, way: Way, probe: Probe, is_late: bool) {
-        thread::sleep(if is_late { STEADY } else { HEARD });
+    fn ask(&mut self, way: Way, probe: Probe, after: Duration) {
+        thread::sleep(after);
         let member = self.fixture.proxies.member(way.member);
         let (status, explained) = ask(member, self.fixture.dn());
         let report: Value = serde_json::from_str(&member.get("/api/v1/report").unwrap().1).unwrap();
+        let locked: Value = serde_json::from_str(&member.get("/api/v1/locked").unwrap().1).unwrap();
+        let listing = Listing::of(&locked, self.fixture.dn());
         let counter = self.fixture.counter();
-        self.lines.push(format!("         {counter:?}\n         {explained}\n         {report}"));
+        self.lines.push(format!("         {counter:?} {listing:?}\n         {explained}\n         {report}"));
         // A member or a server that was too slow is named in the answer, which then claims less.
         let has_error = |server: &Value| server["error"].is_string();
         let is_whole = explained["missing"][0].is_null() && report["devices"]["missing"][0].is_null();
@@ -118,7 +134,9 @@ impl Play {
             None => (way, self.passwords.last().unwrap().clone()),
         };
         let before = self.truth.clone();
+        let blocked_before = self.blocked_binds(way);
         let bind = self.send(way, &password, 1);
+        let was_blocked = self.blocked_binds(way) > blocked_before;
         let mut is_slow = bind.is_slow;
         let mut gets_in = bind.code == 0;
         if bind.was_right && !gets_in {
@@ -132,10 +150,16 @@ impl Play {
             self.coverage.add_excused("slow bind", 1);
         } else {
             self.coverage.add_judged(1);
-            found.extend(before.judge_forecast(&explained, &bind, gets_in, is_late));
+            found.extend(before.judge_forecast(&explained, &bind, gets_in, after == STEADY));
+            found.extend(before.judge_first_sentence(&explained, &bind, gets_in, was_blocked));
+            found.extend(listing.judge(&bind, gets_in, was_blocked));
         }
         let at = self.fixture.tap.now();
         self.falsehoods.extend(found.into_iter().map(|what| format!("false at {at:.2}: {what}")));
+    }
+
+    fn blocked_binds(&self, way: Way) -> f64 {
+        self.fixture.proxies.member(way.member).metric("bindproxy_binds_total", &[("decision", "source_stopped")])
     }
 
     fn log_in(&mut self, way: Way, tries: u32) -> bool {

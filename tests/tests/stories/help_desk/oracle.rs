@@ -74,6 +74,11 @@ impl Truth {
         since_login.into_iter().find(|bind| bind.has_failed() && !bind.is_slow)
     }
 
+    /// Returns the name and the source of the last bind, at this member.
+    pub(super) fn last_way(&self, member: usize) -> Way {
+        Way { member, ..self.binds.last().map(|bind| bind.way).unwrap_or_default() }
+    }
+
     fn refused(&self) -> impl Iterator<Item = &Bind> + Clone {
         self.binds.iter().filter(|bind| bind.code != 0)
     }
@@ -121,7 +126,8 @@ impl Truth {
         check(finding.starts_with("locked") != counter.has_locked && !admits_doubt, "the lock");
         check(sentence.contains("after 0 failures"), "nothing is held back without a failure");
         let is_blamed_on_others = explained["elsewhere"].is_object() && explained["elsewhere"]["incomplete"].is_null();
-        let is_blamed_on_others = is_blamed_on_others || sentence.contains("too few to have caused");
+        let is_blamed_on_others = is_blamed_on_others
+            || ["too few to have caused", "that bypassed bindproxy"].iter().any(|words| sentence.contains(words));
         check(is_blamed_on_others && !self.has_failed_elsewhere, "every failure came through a proxy");
         let is_about_to_lock = self.setup.rights == Rights::Full && counter.failures + 1 == self.setup.policy.threshold;
         let is_exposed = self.setup.is_in_shadow && finding == "oldPassword" && is_about_to_lock;
@@ -157,6 +163,31 @@ impl Truth {
             check(refused != here.count(), "the binds that were refused here");
             check(held_back < untried.count() || held_back > refused, "the binds that were held back");
         }
+        found
+    }
+
+    /// Returns what a login with the correct password has proved false in the first sentence.
+    pub(super) fn judge_first_sentence(
+        &self,
+        explained: &Value,
+        bind: &Bind,
+        gets_in: bool,
+        was_blocked: bool,
+    ) -> Vec<String> {
+        let sentence = text(&explained["sentence"]);
+        let first = sentence.split(". ").next().unwrap();
+        let mut found = Vec::new();
+        let mut check = |is_false: bool, what: &str| found.extend(is_false.then(|| format!("{what}: {sentence:?}")));
+
+        let verdicts = ["log in", "locked out", "two attempts"];
+        check(!verdicts.iter().any(|words| first.contains(words)), "it does not say whether the user can log in");
+        // A password that has failed stays cached where the proxy cannot see that it has become correct.
+        if bind.was_right && !self.has_directory_refused(&bind.password) {
+            check(first.contains(" can log in") && bind.code != 0, "the first attempt fails");
+            check(first.contains("may need two attempts") && !gets_in, "the second attempt fails");
+        }
+        check(first.contains("cannot log in for now") && gets_in, "the user logs in");
+        check(was_blocked && explained["stop"].is_null(), "the source is blocked");
         found
     }
 

@@ -1,0 +1,27 @@
+//! Stories with a block, which few seeds reach, and then a flush or a restart.
+
+use super::play_steps;
+use super::story::Step;
+use crate::directory;
+use crate::fixture::Way;
+use crate::setup::{Kind, Policy, Setup};
+
+#[test]
+fn the_answers_hold_after_a_flush_or_a_restart_during_a_block() {
+    let way = Way::default();
+    let (login, attack) = (Step::Login { way, tries: 1 }, Step::Guesses { way, count: 40 });
+    let (flush, restart) = (Step::Flush(way), Step::Restart { member: 0 });
+    let stories: [&[Step]; 4] = [
+        &[attack, flush],
+        &[attack, restart, flush],
+        &[login, attack, restart, flush],
+        &[attack, Step::FailElsewhere(2), restart, flush],
+    ];
+    for members in [1, 2] {
+        let setup = Setup { members, has_state_file: true, ..Setup::under(Policy::for_good(5)) };
+        for (number, steps) in stories.iter().enumerate() {
+            let played = play_steps(directory::of(Kind::OpenLdap), &format!("block{members}x{number}"), &setup, steps);
+            played.unwrap_or_else(|story| panic!("{story}"));
+        }
+    }
+}

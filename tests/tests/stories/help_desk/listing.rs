@@ -1,0 +1,35 @@
+//! Holds the list of locked users against the next bind.
+
+use serde_json::Value;
+
+use super::oracle::Bind;
+
+/// What the list says about one account. `None` if it admits that it may lack the account.
+#[derive(Debug)]
+pub(super) struct Listing {
+    is_locked: Option<bool>,
+    is_blocked: Option<bool>,
+}
+
+impl Listing {
+    pub(super) fn of(locked: &Value, dn: &str) -> Self {
+        let is_own = |row: &Value| row["person"]["dn"].as_str().is_some_and(|it| it.eq_ignore_ascii_case(dn));
+        let has = |list: &str, may_lack: bool| {
+            let is_listed = locked[list].as_array().is_some_and(|rows| rows.iter().any(is_own));
+            (is_listed || !may_lack).then_some(is_listed)
+        };
+        Self {
+            is_locked: has("accounts", locked["truncated"] == true || locked["error"].is_string()),
+            is_blocked: has("stopped", locked["unlistedStopped"].is_u64()),
+        }
+    }
+
+    pub(super) fn judge(&self, bind: &Bind, gets_in: bool, was_blocked: bool) -> Vec<String> {
+        let checks = [
+            (self.is_locked == Some(true) && gets_in, "a user who is listed as locked out logs in"),
+            (self.is_locked == Some(false) && bind.was_locked, "the list lacks a locked account"),
+            (self.is_blocked == Some(false) && was_blocked, "the list lacks a blocked account"),
+        ];
+        checks.into_iter().filter(|(is_false, _)| *is_false).map(|(_, what)| what.to_owned()).collect()
+    }
+}
