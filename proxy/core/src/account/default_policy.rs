@@ -60,10 +60,12 @@ pub fn report_if_hidden(directory: &mut Directory, named: &[String]) {
         return;
     }
     // A policy that never locks, and that an account names, exempts that account from another one. If it passed for the
-    // default, the proxy would throttle no guesses, and would take locked accounts for open.
+    // default, the proxy would throttle no guesses, and would take locked accounts for open. One that writes locks is
+    // the exception: if it is the default after all, its accounts would be reported as locked.
     let is_named = |dn: &Vec<u8>| named.iter().any(|other| policy::folded(other) == *dn);
     if policies.is_default_presumed
         && policies.strictest() == Some(Lockout::Never)
+        && policies.lowest_ignored_threshold.is_none()
         && policies.named.keys().all(is_named)
     {
         policies.default_policy = DefaultPolicy::Unread;

@@ -1,10 +1,8 @@
 //! Recognizes an OpenLDAP account that was locked after fewer failures than its assumed policy allows.
 //!
 //! No search shows that a policy is hidden, so such a lockout is the only sign of it. Its entry proves little, however:
-//! an administrator writes the same attribute, the policy may have changed since, and slapd also writes locks that it
-//! ignores. [`super::lockout_witnesses`] collects the evidence that rules these out.
-
-use std::time::Duration;
+//! an administrator writes the same attribute, a replica may lack failures, the policy may have changed since, and slapd
+//! also writes locks that it ignores. [`super::lockout_witnesses`] collects the evidence that rules these out.
 
 use bindproxy_codec::search::Entry;
 
@@ -14,10 +12,6 @@ use super::time::DirectoryTime;
 use super::visible_entry;
 
 pub(super) const LOCKED_SINCE: &str = "pwdAccountLockedTime";
-/// An older lock may come from a policy that has been deleted.
-pub(super) const MAX_AGE: Duration = Duration::from_secs(86_400);
-/// slapd takes the `entryCSN` of a failure some microseconds after its time.
-const WRITE_DELAY: Duration = Duration::from_micros(200);
 /// At a threshold of 1, soft lockout would reject a correct password that it does not know yet. A user who may write
 /// the attribute could impose that on all others.
 const LOWEST_ASSUMED_THRESHOLD: u32 = 2;
@@ -37,8 +31,6 @@ pub struct EarlyLockout {
     pub(super) policy_dn: Option<String>,
     /// A policy that would have allowed the lockout.
     pub(super) policy: LockoutPolicy,
-    /// True if the entry alone shows that these failures have caused the lock, under the present policies.
-    pub(super) is_evident: bool,
     /// True if a policy without `pwdLockout` may have written the lock.
     pub(super) may_be_ignored: bool,
     pub(super) policies_changed: PolicyChange,
@@ -72,10 +64,8 @@ impl FailureLock {
         })
     }
 
-    /// Returns true if the entry was modified after its last failure, as by an administrator who has locked it.
-    fn is_edited(&self, entry: &Entry) -> bool {
-        let time = |name| DirectoryTime::from_generalized(entry.text(name)?.split('#').next()?);
-        time("entryCSN").or(time("modifyTimestamp")).is_none_or(|written| written.since(self.last) > WRITE_DELAY)
+    pub(super) fn count_after(&self, time: Option<DirectoryTime>) -> usize {
+        self.failures.iter().filter(|failed| Some(**failed) > time).count()
     }
 }
 
@@ -85,17 +75,13 @@ impl EarlyLockout {
         reference: PolicyReference<'_>,
         applied: AppliedPolicy,
         policies: &Policies,
-        now: DirectoryTime,
     ) -> Option<Self> {
         let assumed = applied.enforced.limits();
         let lock = FailureLock::of(entry).filter(|lock| !lock.is_allowed_by(assumed))?;
-        // A login that overlaps a regular lockout clears the failures, but not the lock. A guess that overlaps both then
-        // seems to have locked the account by itself. A failure from an earlier second shows that none was cleared.
-        let may_lack_failures = assumed.is_some() && lock.first.unix_seconds() == lock.last.unix_seconds();
-        let is_evident = !may_lack_failures
-            && !lock.is_edited(entry)
-            && policies.last_change.is_before(lock.last)
-            && now.since(lock.last) < MAX_AGE;
+        // An account that names a readable policy has no hidden one, so its lock has another cause.
+        if reference.dn().is_some_and(|dn| policies.get(dn).is_some()) {
+            return None;
+        }
         let policy = LockoutPolicy {
             max_failures: lock.count().max(LOWEST_ASSUMED_THRESHOLD),
             window: assumed.filter(|it| it.counts(lock.first, lock.last)).and_then(|it| it.window),
@@ -104,7 +90,6 @@ impl EarlyLockout {
         Some(Self {
             policy_dn: reference.dn().map(str::to_owned),
             policy,
-            is_evident,
             may_be_ignored: lock.may_be_ignored(policies) || policies.is_known_to_be_hidden(reference),
             policies_changed: policies.last_change,
             lock,

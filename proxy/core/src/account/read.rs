@@ -207,7 +207,7 @@ pub fn reading(
     let (policies, reference) = (&directory.policies, reference_in(visible, directory));
     let policy = if is_exempt { exempt(directory) } else { policies.applied(reference, directory.lockout) };
     let early_lockout =
-        kind.may_hide_default_policy().then(|| EarlyLockout::of(visible.entry, reference, policy, policies, now));
+        kind.may_hide_default_policy().then(|| EarlyLockout::of(visible.entry, reference, policy, policies));
     let EntryFacts {
         id,
         change,

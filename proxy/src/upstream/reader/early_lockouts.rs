@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bindproxy_core::account::lockout_witnesses::{self, BeforeRejection};
+use bindproxy_core::account::lockout_witnesses::BeforeRejection;
 use bindproxy_core::account::{AccountState, read};
 
 use super::inquiry::Inquiry;
@@ -21,28 +21,6 @@ impl Reader {
 }
 
 impl Inquiry<'_> {
-    /// Notes an early lockout for this survey to apply.
-    pub(super) fn note_lockout(&self, state: &AccountState) {
-        self.reader.early_lockouts.lock().note(&self.connection.target.name, state, None, self.reader.clock.now());
-    }
-
-    /// Looks for the early lockouts that have occurred before a restart, at another member, or without the proxy.
-    pub(super) async fn search_early_lockouts(&mut self) -> Result<(), ReadError> {
-        let (reader, server) = (self.reader, self.connection.target.name.clone());
-        let now = reader.time_of(&server, &self.directory);
-        for search in lockout_witnesses::searches(&self.directory, now) {
-            if reader.soft_lockout.is_none() || !self.has_time_to_spare() {
-                break;
-            }
-            for entry in reader.search_for(self.connection, search, 1, self.deadline).await?.entries {
-                if let Ok(state) = read::state(&entry, &self.directory, now) {
-                    self.note_lockout(&state);
-                }
-            }
-        }
-        Ok(())
-    }
-
     pub(super) async fn apply_early_lockouts(&mut self) -> Result<(), ReadError> {
         let (reader, server) = (self.reader, self.connection.target.name.clone());
         let policy_dns = reader.early_lockouts.lock().policy_dns();

@@ -56,7 +56,6 @@ impl Inquiry<'_> {
             let named = self.follow_references().await?;
             default_policy::report_if_hidden(Arc::make_mut(&mut self.directory), &named);
             self.find_masked_policies().await?;
-            self.search_early_lockouts().await?;
         }
         self.apply_early_lockouts().await?;
         if depth == Depth::Full {
@@ -252,10 +251,7 @@ impl Inquiry<'_> {
     /// Notes what can be read of an account, and returns what cannot.
     async fn judge(&mut self, account: &Account, now: DirectoryTime) -> Result<Option<UnprotectedReason>, ReadError> {
         let (readable, gap) = match self.reading(account, now).await {
-            Ok(state) => {
-                self.note_lockout(&state);
-                (Ok(()), state.gap)
-            }
+            Ok(state) => (Ok(()), state.gap),
             Err(ReadError::NoRights { cause, advice: _ }) => (Err(cause), Some(UnprotectedReason::Unreadable)),
             Err(ReadError::NotFound) => return Ok(None),
             Err(error) => return Err(error),

@@ -43,6 +43,7 @@ fn manual_locks_and_a_lockout_under_an_earlier_policy() {
 fn a_default_policy_that_writes_locks_and_ignores_them() {
     let site = Site::start(|_| Settings::default());
     front::replace(&mut site.slapd.admin(), POLICY, &[("pwdLockout", "FALSE")]);
+    front::replace(&mut site.slapd.admin(), &site.reader, &[("pwdPolicySubentry", POLICY)]);
     let running = site.play("ignored locks", |it| it.expected = Expected::Reason("NoLockout"));
     let dn = Slapd::dn("ann");
     running.guess(&dn, 12);

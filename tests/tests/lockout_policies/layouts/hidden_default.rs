@@ -1,10 +1,9 @@
 //! OpenLDAP locks at 3 failures, but the service account sees only a laxer policy.
 
-use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
+use bindproxy::codec::code::SUCCESS;
 use bindproxy_tests::front;
 use bindproxy_tests::request;
 use bindproxy_tests::slapd::{ADMIN, SUFFIX, Settings, Slapd};
-use bindproxy_tests::stale_device::login;
 
 use super::openldap::{POLICY, SECOND, Site, add_people};
 use super::{Expected, Layout};
@@ -119,30 +118,4 @@ fn more_policies_than_one_search_returns() {
         it.init_says = &["WARN", "a hidden policy may be stricter"];
         locks_once(it, "HiddenPolicy");
     });
-}
-
-/// This is how a restarted proxy, and each other cluster member, learns the threshold.
-#[test]
-fn a_lockout_that_the_proxy_has_not_seen() {
-    for (older_accounts, init_says) in [(0, &["WARN", "locked sooner than its known policy allows"][..]), (20, &[])] {
-        let site = with_hidden_default(AFTER_TWENTY);
-        for number in 0..older_accounts {
-            site.slapd.add_user(&format!("user-{number}"), "right");
-        }
-        // On a busy machine, slapd may write one failure so late that it looks like an administrator's change.
-        let victims = [1, 2, 3].map(|number| site.slapd.add_user(&format!("victim-{number}"), "right"));
-        for guess in ["one", "two", "three"] {
-            std::thread::sleep(std::time::Duration::from_secs(1));
-            for victim in &victims {
-                assert_eq!(login(&site.slapd.endpoint(), victim, guess), INVALID_CREDENTIALS);
-            }
-        }
-        let running = site.play("earlier lockout", |it| {
-            (it.has_soft_lockout, it.init_says) = (true, init_says);
-            it.expected = Expected::Reason("EarlyLockout");
-        });
-        let other = Slapd::dn("bob");
-        running.guess(&other, 12);
-        assert!(!site.slapd.locked(&other));
-    }
 }

@@ -5,19 +5,16 @@ mod tests;
 
 use std::sync::Arc;
 
-use bindproxy_codec::search::{Filter, Search};
 use bindproxy_status::UnprotectedReason;
 
 use super::directory::Directory;
-use super::early_lockout::{EarlyLockout, LOCKED_SINCE, MAX_AGE};
+use super::early_lockout::EarlyLockout;
 use super::invisible::CONFIRMATION_DELAY;
 use super::state::{AccountState, AccountStatus};
 use super::time::DirectoryTime;
-use super::{policy_discovery, read};
 use crate::time::ProcessTick;
 
 const MAX_WITNESSES: usize = 32;
-const MAX_SEARCHED_LOCKS: u32 = 100;
 
 /// What the read before a rejected bind has shown, at the same server.
 #[derive(Clone, Copy, Debug)]
@@ -26,13 +23,12 @@ pub struct BeforeRejection {
     was_locked: bool,
 }
 
+/// An account that a forwarded bind has locked, according to the reads around that bind.
 #[derive(Debug)]
 struct LockoutWitness {
     server: Arc<str>,
     dn: Arc<str>,
     lockout: Arc<EarlyLockout>,
-    /// True if the reads around a forwarded bind have shown that its failure set the lock.
-    was_watched: bool,
     /// When the directory first rejected a bind without counting it, which shows that it enforces the lock.
     enforced_at: Option<ProcessTick>,
     is_confirmed: bool,
@@ -42,34 +38,24 @@ struct LockoutWitness {
 #[derive(Debug, Default)]
 pub struct EarlyLockouts(Vec<LockoutWitness>);
 
-/// Returns the searches for recent lockouts, from which a new process learns what an earlier one has seen.
-pub fn searches(directory: &Directory, now: DirectoryTime) -> Vec<Search> {
-    if !directory.kind.may_hide_default_policy() || !directory.policies.last_change.is_before(now) {
-        return Vec::new();
-    }
-    let recent = Filter::at_least(LOCKED_SINCE, &now.before(MAX_AGE).generalized());
-    policy_discovery::below(&directory.base_dns, &recent, &read::attributes(directory.kind), MAX_SEARCHED_LOCKS)
-}
-
 impl BeforeRejection {
     pub fn of(state: &AccountState) -> Self {
         Self { last_failure: state.last_failure, was_locked: state.lock.is_in_force() || state.early_lockout.is_some() }
     }
 
-    /// Returns true if the account was open, and has neither lost its failures nor kept their number.
+    /// Returns true if the account was open, has lost no failures, and has gained only this one. With another one, the
+    /// lock may have been replicated from a server that has counted more.
     fn has_locked(self, lockout: &EarlyLockout) -> bool {
         let lock = &lockout.lock;
-        !self.was_locked && self.last_failure.map_or(lock.count() == 1, |last| (lock.first..lock.last).contains(&last))
+        !self.was_locked
+            && lock.count_after(self.last_failure) == 1
+            && self.last_failure.is_none_or(|last| lock.first <= last)
     }
 }
 
 impl LockoutWitness {
     fn has_evidence(&self) -> bool {
-        if self.lockout.may_be_ignored {
-            self.was_watched && self.enforced_at.is_some()
-        } else {
-            self.was_watched || self.lockout.is_evident
-        }
+        !self.lockout.may_be_ignored || self.enforced_at.is_some()
     }
 
     fn is_pending(&self, server: &str) -> bool {
@@ -95,16 +81,15 @@ impl EarlyLockouts {
             |it: &LockoutWitness| it.server == *server && it.dn == state.dn && it.lockout.lock == lockout.lock;
         if let Some(known) = self.0.iter_mut().find(|it| is_same(it)) {
             let had_evidence = known.has_evidence();
-            known.was_watched |= was_watched;
             if state.status == AccountStatus::Usable && before.is_some_and(|it| it.last_failure == state.last_failure) {
                 known.enforced_at.get_or_insert(now);
             }
             return !had_evidence && known.has_evidence();
         }
         let (server, dn, lockout) = (server.clone(), state.dn.clone(), lockout.clone());
-        let witness = LockoutWitness { server, dn, lockout, was_watched, enforced_at: None, is_confirmed: false };
+        let witness = LockoutWitness { server, dn, lockout, enforced_at: None, is_confirmed: false };
         let has_evidence = witness.has_evidence();
-        if !(has_evidence || was_watched) || !self.make_room() {
+        if !was_watched || !self.make_room() {
             return false;
         }
         self.0.push(witness);
@@ -144,7 +129,7 @@ impl EarlyLockouts {
             if !it.is_pending(server) || *it.dn != *dn {
                 return true;
             }
-            it.is_confirmed = last_failure <= Some(it.lockout.lock.last);
+            it.is_confirmed = last_failure == Some(it.lockout.lock.last);
             it.is_confirmed
         });
     }

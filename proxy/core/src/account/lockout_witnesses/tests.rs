@@ -1,7 +1,8 @@
 use bindproxy_codec::search::Entry;
 
 use super::*;
-use crate::account::{Kind, default_policy};
+use crate::account::early_lockout::LOCKED_SINCE;
+use crate::account::{Kind, default_policy, read};
 
 const CHANGED: &str = "20261217180000Z";
 const LOCKED: &str = "20261217190002Z";
@@ -24,9 +25,9 @@ fn directory(locks: &str, threshold: &str, changed: &str) -> Directory {
     directory
 }
 
-fn state(directory: &Directory, failures: &[&str], lock: &[&str], written: &str) -> AccountState {
+fn state(directory: &Directory, failures: &[&str], lock: &[&str], policy: &[&str]) -> AccountState {
     let attributes: [(&str, &[&str]); 4] =
-        [("entryUUID", &["a"]), ("pwdFailureTime", failures), (LOCKED_SINCE, lock), ("entryCSN", &[written])];
+        [("entryUUID", &["a"]), ("pwdFailureTime", failures), (LOCKED_SINCE, lock), ("pwdPolicySubentry", policy)];
     let now = DirectoryTime::from_generalized("20261217190100Z").unwrap();
     let mut state = read::state(&entry("uid=alice", &attributes), directory, now).unwrap();
     state.status = AccountStatus::Usable;
@@ -34,7 +35,7 @@ fn state(directory: &Directory, failures: &[&str], lock: &[&str], written: &str)
 }
 
 fn locked(directory: &Directory, failures: &[&str]) -> AccountState {
-    state(directory, failures, &[LOCKED], "20261217190002.100020Z#000000#000#000000")
+    state(directory, failures, &[LOCKED], &[])
 }
 
 fn note(lockouts: &mut EarlyLockouts, before: Option<&AccountState>, after: &AccountState) {
@@ -49,22 +50,23 @@ fn lowered(lockouts: &mut EarlyLockouts, server: &str, mut directory: Directory)
 }
 
 #[test]
-fn an_entry_alone_lowers_the_threshold_only_if_nothing_else_explains_its_lock() {
+fn only_a_forwarded_bind_that_sets_the_lock_by_itself_lowers_the_threshold() {
     let lax = directory("TRUE", "9", CHANGED);
-    let raised = directory("TRUE", "9", "20261217190030Z");
     let [exact, ignoring] = ["TRUE", "FALSE"].map(|locks| directory(locks, "3", CHANGED));
-    for (why, directory, state, expected) in [
-        ("early", &lax, locked(&lax, &SLOW), Some(3)),
-        ("regular", &exact, locked(&exact, &SLOW), None),
-        ("ignored", &ignoring, locked(&ignoring, &SLOW), None),
-        ("policy changed since", &raised, locked(&raised, &SLOW), None),
-        ("failures may have been cleared", &lax, locked(&lax, &BURST), None),
-        ("manual, same second", &lax, state(&lax, &SLOW, &[LOCKED], "20261217190002.101000Z#0"), None),
-        ("manual, later", &lax, state(&lax, &SLOW, &["20261217190009Z"], "20261217190009.000000Z#0"), None),
-        ("manual, permanent", &lax, state(&lax, &SLOW, &["000001010000Z"], "20261217190002.100020Z#0"), None),
+    for (why, directory, before, state, expected) in [
+        ("early", &lax, Some(2), locked(&lax, &SLOW), Some(3)),
+        ("not watched", &lax, None, locked(&lax, &SLOW), None),
+        ("replicated meanwhile", &lax, Some(1), locked(&lax, &SLOW), None),
+        ("manual, same second", &lax, Some(3), locked(&lax, &SLOW), None),
+        ("regular", &exact, Some(2), locked(&exact, &SLOW), None),
+        ("ignored", &ignoring, Some(2), locked(&ignoring, &SLOW), None),
+        ("names a readable policy", &lax, Some(2), state(&lax, &SLOW, &[LOCKED], &["cn=visible"]), None),
+        ("manual, later", &lax, Some(2), state(&lax, &SLOW, &["20261217190009Z"], &[]), None),
+        ("manual, permanent", &lax, Some(2), state(&lax, &SLOW, &["000001010000Z"], &[]), None),
     ] {
         let mut lockouts = EarlyLockouts::default();
-        note(&mut lockouts, None, &state);
+        let before = before.map(|failures| self::state(directory, &SLOW[..failures], &[], &[]));
+        note(&mut lockouts, before.as_ref(), &state);
         assert_eq!(lowered(&mut lockouts, "server", directory.clone()), expected, "{why}");
     }
 }
@@ -73,9 +75,9 @@ fn an_entry_alone_lowers_the_threshold_only_if_nothing_else_explains_its_lock() 
 fn a_watched_lockout_applies_to_all_servers_until_a_policy_explains_it() {
     let lax = directory("TRUE", "9", CHANGED);
     let mut lockouts = EarlyLockouts::default();
-    note(&mut lockouts, Some(&state(&lax, &["20261217185900.000000Z"], &[], "")), &locked(&lax, &BURST));
+    note(&mut lockouts, Some(&state(&lax, &["20261217185900.000000Z"], &[], &[])), &locked(&lax, &BURST));
     assert_eq!(lowered(&mut lockouts, "server", lax.clone()), None, "the earlier failure was cleared");
-    note(&mut lockouts, Some(&state(&lax, &BURST[..2], &[], "")), &locked(&lax, &BURST));
+    note(&mut lockouts, Some(&state(&lax, &BURST[..2], &[], &[])), &locked(&lax, &BURST));
     assert_eq!(["server", "replica"].map(|server| lowered(&mut lockouts, server, lax.clone())), [Some(3); 2]);
     assert_eq!(lowered(&mut lockouts, "server", directory("TRUE", "3", CHANGED)), None);
     assert_eq!(lowered(&mut lockouts, "server", lax), None);
@@ -86,9 +88,9 @@ fn a_lock_that_may_be_ignored_counts_once_the_directory_stops_counting_failures(
     let ignoring = directory("FALSE", "3", CHANGED);
     let after = locked(&ignoring, &SLOW);
     let late = DirectoryTime::from_generalized("20261217190003Z");
-    for (last_failure, expected) in [(after.last_failure, Some(3)), (late, None)] {
+    for (last_failure, expected) in [(after.last_failure, Some(3)), (late, None), (None, None)] {
         let mut lockouts = EarlyLockouts::default();
-        note(&mut lockouts, Some(&state(&ignoring, &SLOW[..2], &[], "")), &after);
+        note(&mut lockouts, Some(&state(&ignoring, &SLOW[..2], &[], &[])), &after);
         assert!(!lockouts.is_pending("server"));
         note(&mut lockouts, Some(&after), &after);
         assert_eq!(lowered(&mut lockouts, "server", ignoring.clone()), None);
