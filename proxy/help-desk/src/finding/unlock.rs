@@ -38,7 +38,7 @@ impl Unlock {
             // A lockout may exist only on a replica, so a delete would fail at the provider. With delta-syncrepl, a
             // replica keeps its failures unless the request names them, and one typo would lock the account again.
             Product::OpenLdap => (
-                "with the address of a writable server and an administrator's credentials added",
+                "with the address of a writable server and credentials with manage access added",
                 ldapmodify(dn, &["replace: pwdAccountLockedTime", "-", "replace: pwdFailureTime"]) + " -e relax",
             ),
             Product::DirectoryServer389 => {
