@@ -27,12 +27,13 @@ pub fn decode(contents: &[u8]) -> Result<Zeroizing<String>, NotText> {
 /// Like [`decode`], but replaces what it cannot decode. It is for PEM, whose comments may be in any code page.
 pub fn decode_lossy(contents: &[u8]) -> Result<Zeroizing<String>, NotText> {
     let (text, encoding, _) = UTF_8.decode(contents);
-    let text = decode(Zeroizing::new(text.into_owned()).as_bytes())?;
-    // Two bytes of ASCII that were appended to UTF-16 become one such character, and their certificate would be lost.
-    match text.lines().position(|line| encoding != UTF_8 && line.contains(|c| c >= '\u{2020}')) {
-        Some(index) => Err(NotText { line: index + 1 }),
-        None => Ok(text),
+    if encoding == UTF_8 {
+        return decode(Zeroizing::new(text.into_owned()).as_bytes());
     }
+    // The dashes of a section in ASCII that was appended to UTF-16 become this character, and the section would be lost.
+    let text = decode(contents)?;
+    text.lines().position(|line| line.contains('\u{2d2d}')).map_or(Ok(()), |index| Err(NotText { line: index + 1 }))?;
+    Ok(text)
 }
 
 /// Returns the value in a file that holds only one: the text without its line end, and without blank lines around it.

@@ -21,7 +21,8 @@ pub(super) fn sections(text: &str) -> Result<Vec<Section<'_>>, MaterialError> {
     let mut sections: Vec<Section<'_>> = Vec::new();
     let mut ends = 0;
     let mut trimmed = Zeroizing::new(String::new());
-    for (line, text) in (1..).zip(text.lines().map(str::trim)).filter(|(_, text)| !text.starts_with('#')) {
+    let lines = text.lines().flat_map(|line| line.split('\r')).map(str::trim);
+    for (line, text) in (1..).zip(lines).filter(|(_, text)| !text.starts_with('#')) {
         let label_after = |start| text.strip_prefix(start)?.strip_suffix("-----").filter(|label| !label.contains('-'));
         if let Some(label) = label_after("-----BEGIN ") {
             sections.push(Section { line, label, octets: Zeroizing::default() });

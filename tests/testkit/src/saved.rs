@@ -39,6 +39,8 @@ pub fn certificates(pems: &[&str]) -> Forms {
     forms.extend([
         ("a BOM before each", each(&|pem| format!("{BOM}{pem}").into())),
         ("with a comment in Latin-1", each(&|pem| [b"friendlyName: M\xfcller\n", pem.as_bytes()].concat())),
+        ("with CR alone", whole.replace('\n', "\r").into()),
+        ("UTF-16 with a comment in Japanese", utf_16(&format!("{BOM}subject=認証局 €\n{whole}"))),
         ("with a description", each(&|pem| openssl("x509 -in IN -text", pem))),
         ("DER", each(&|pem| openssl("x509 -in IN -outform DER", pem))),
         ("PKCS#7 in DER", pkcs7("DER")),
