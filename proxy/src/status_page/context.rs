@@ -65,7 +65,8 @@ impl Page {
         if upstreams.is_empty() {
             return Logins::Work;
         }
-        let has_silent = settings.targets.iter().any(|target| target.state.is_up() && self.is_silent(&target.name));
+        let mut in_use = settings.targets.iter().filter(|target| settings.targets.takes_new_clients(target));
+        let has_silent = in_use.any(|target| self.is_silent(&target.name));
         if serves && !has_silent {
             Logins::Work
         } else if upstreams.iter().any(|upstream| upstream.up) && responding().any(|target| target.state.is_up()) {

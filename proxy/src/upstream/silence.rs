@@ -7,7 +7,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::Directory;
 use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
@@ -15,7 +14,6 @@ use super::connection::connect::Dialer;
 use super::server::permits::Permits;
 use super::targets::Targets;
 use super::unpooled_reads;
-use crate::codec::search::Search;
 
 /// A search that ends within this time causes no probe.
 const PROBE_AFTER: Duration = Duration::from_millis(500);
@@ -63,7 +61,7 @@ impl Probes {
             let (this, dialer, target, reader) = (self.clone(), dialer.clone(), target.clone(), reader.clone());
             tokio::spawn(async move {
                 // An error ends the silence too: the search that waits reports its own.
-                let _ = unpooled_reads::ask(&dialer, &target, permit, &reader, base_entry, PROBE_LIMIT).await;
+                let _ = unpooled_reads::probe(&dialer, &target, permit, &reader, PROBE_LIMIT).await;
                 this.end(&target.name, dialer.clock.now());
             });
         }
@@ -77,9 +75,4 @@ impl Probes {
             self.0.lock().insert(server.clone(), Probe::Answered(now));
         }
     }
-}
-
-/// The rootDSE would not do, because a server answers it while its database hangs.
-fn base_entry(directory: &Directory) -> Vec<Search> {
-    directory.base_dns.iter().take(1).map(|base| Search::of_entry(base, &["1.1"])).collect()
 }

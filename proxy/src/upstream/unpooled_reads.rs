@@ -70,3 +70,15 @@ pub async fn ask(
     let mut connection = dialer.connect(target, permit, limit).await?;
     Ok(reader.ask(&mut connection, searches, limit).await?)
 }
+
+/// Waits until `target` answers a search, with any result.
+pub async fn probe(
+    dialer: &Dialer,
+    target: &Arc<Target>,
+    permit: Permit,
+    reader: &Reader,
+    limit: Duration,
+) -> Result<(), InquiryError> {
+    let mut connection = dialer.connect(target, permit, limit).await?;
+    Ok(reader.probe(&mut connection, limit).await?)
+}

@@ -68,4 +68,16 @@ impl Reader {
         }
         Ok(found)
     }
+
+    /// Waits for any answer to a search for the base entry. A server still returns its rootDSE while its database hangs.
+    ///
+    /// The search is anonymous, or a server with a slow password hash would look silent.
+    ///
+    /// # Errors
+    /// If no answer arrives within `limit`.
+    pub async fn probe(&self, connection: &mut UpstreamConnection, limit: Duration) -> Result<(), ReadError> {
+        let directory = self.directory(&connection.target.name);
+        let base = directory.as_ref().and_then(|directory| directory.base_dns.first()).map_or("", String::as_str);
+        self.search(connection, Search::of_entry(base, &["1.1"]), self.deadline(limit)).await.map(drop)
+    }
 }
