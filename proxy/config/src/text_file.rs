@@ -4,6 +4,8 @@ use encoding_rs::UTF_8;
 use zeroize::Zeroizing;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
+/// The start of an appended UTF-16 file with the other byte order, whose text would be lost.
+const SWAPPED_BYTE_ORDER_MARK: char = '\u{fffe}';
 
 /// A file cannot be decoded as text. The message contains no bytes of the file, which may hold a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -17,7 +19,8 @@ pub struct NotText {
 pub fn decode(contents: &[u8]) -> Result<Zeroizing<String>, NotText> {
     let (text, _, has_errors) = UTF_8.decode(contents);
     let text = Zeroizing::new(text.into_owned());
-    if let Some(at) = text.find(|c| c == '\0' || has_errors && c == char::REPLACEMENT_CHARACTER) {
+    let is_invalid = |c| matches!(c, '\0' | SWAPPED_BYTE_ORDER_MARK) || has_errors && c == char::REPLACEMENT_CHARACTER;
+    if let Some(at) = text.find(is_invalid) {
         return Err(NotText { line: text[..at].split('\n').count() });
     }
     // Joined files have a byte order mark at the start of each part.
@@ -55,7 +58,7 @@ mod tests {
     #[test]
     fn a_decoding_error_names_its_line() {
         assert_eq!(decode(b"a\ncaf\xe9\n").err(), Some(NotText { line: 2 }));
-        for contents in [&b"\xff\xfea\0b"[..], b"a\0b\0", b"\xff\xfe\0\0a\0\0\0"] {
+        for contents in [&b"\xff\xfea\0b"[..], b"a\0b\0", b"\xff\xfe\0\0a\0\0\0", b"\xfe\xff\0a\xff\xfeb\0"] {
             assert_eq!(decode(contents).err(), Some(NotText { line: 1 }), "{contents:?}");
         }
     }
