@@ -153,7 +153,8 @@ impl LockedAccounts {
             0 => "Some accounts that bindproxy has blocked after too many guesses may be missing from this list"
                 .to_owned(),
             count => format!(
-                "After too many guesses, bindproxy has blocked {} that it cannot name here",
+                "After too many guesses, bindproxy has blocked {} that it cannot name here, unless a \
+                 password change has ended the block",
                 counted(count, "account")
             ),
         };

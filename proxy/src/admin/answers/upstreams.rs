@@ -70,7 +70,19 @@ pub(super) fn notes(targets: &Targets) -> Vec<String> {
             )
         })
     };
-    targets.iter().flat_map(|target| note(target).into_iter().chain(accounts_with_gaps(targets, target))).collect()
+    let notes = targets.iter().flat_map(|target| note(target).into_iter().chain(accounts_with_gaps(targets, target)));
+    notes.chain(idle_soft_lockout(targets)).collect()
+}
+
+/// Explains why the verdict is unknown although every visible policy can be read.
+fn idle_soft_lockout(targets: &Targets) -> Option<String> {
+    let reader = targets.reader.as_ref().filter(|reader| reader.soft_lockout.is_some())?;
+    let mut directories = targets.iter().filter_map(|target| reader.directory(&target.name));
+    directories.any(|directory| directory.may_lock_unseen()).then(|| {
+        "soft lockout has no threshold to follow: no visible policy locks accounts, but a hidden one or a password \
+         backend may; set lockoutPolicy, with maxFailures: 0 if nothing does"
+            .to_owned()
+    })
 }
 
 /// Names the accounts that have shown a gap. `/statusz` must not, because it needs no token.

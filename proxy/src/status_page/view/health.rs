@@ -124,6 +124,7 @@ fn shadow_report(shadow: &ShadowReport, report: &Report, now: Duration) -> Marku
                 " would not have happened"
             }
             "."
+            @if shadow.excludes_soft_lockout { " These figures exclude soft lockout, which can reject more." }
         }
     }
 }

@@ -62,6 +62,17 @@ fn an_unused_policy_that_would_write_the_same_lock_and_ignore_it() {
 }
 
 #[test]
+fn status_says_why_soft_lockout_has_no_threshold() {
+    let site = with_hidden_default(&[("pwdLockout", "FALSE")]);
+    let running = site.play("no threshold", |it| {
+        it.init_says = &["no known policy locks accounts"];
+        it.has_soft_lockout = true;
+        it.expected = Expected::Reason("PolicyUnreadable");
+    });
+    assert!(running.init.ask(&["status"]).contains("soft lockout has no threshold to follow"));
+}
+
+#[test]
 fn a_second_database() {
     let strict = format!("cn=strict,{SECOND}");
     let site = with_lax_default(|folder| Settings {
