@@ -31,7 +31,9 @@ pub enum UnprotectedReason {
     DifferentSoftLockout,
     #[error("a cluster member runs but cannot connect, so it shares no failures")]
     SeparatedMember,
-    #[error("an account was locked sooner than its known policy allows, so the directory hides a stricter one")]
+    #[error(
+        "an account was locked sooner than its known policy allows, so the directory probably hides a stricter one"
+    )]
     EarlyLockout,
     /// Unknown reasons of later versions are read as this one.
     #[error("the state of an account cannot be read")]

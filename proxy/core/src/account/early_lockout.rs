@@ -7,13 +7,12 @@
 use bindproxy_codec::search::Entry;
 
 use super::lockout::{Lockout, LockoutPolicy};
-use super::policy::{AppliedPolicy, Policies, PolicyChange, PolicyReference};
+use super::policy::{self, AppliedPolicy, Policies, PolicyChange, PolicyReference};
 use super::time::DirectoryTime;
 use super::visible_entry;
 
 pub(super) const LOCKED_SINCE: &str = "pwdAccountLockedTime";
-/// At a threshold of 1, soft lockout would reject a correct password that it does not know yet. A user who may write
-/// the attribute could impose that on all others.
+/// A lock with a single failure almost always has another cause, such as a replica that lacks the other failures.
 const LOWEST_ASSUMED_THRESHOLD: u32 = 2;
 
 /// A lock that is dated in the second of the entry's last failure.
@@ -41,7 +40,8 @@ impl FailureLock {
         let since = DirectoryTime::from_generalized(entry.text(LOCKED_SINCE)?)?;
         let failures: Vec<DirectoryTime> = visible_entry::times(entry, "pwdFailureTime").collect();
         let (first, last) = (*failures.iter().min()?, *failures.iter().max()?);
-        (last.unix_seconds() == since.unix_seconds()).then_some(Self { failures, first, last })
+        let is_set_by_failure = last.unix_seconds() == since.unix_seconds() && !is_own_edit(entry, since);
+        is_set_by_failure.then_some(Self { failures, first, last })
     }
 
     /// Returns true if no visible policy that ignores locks can have written this one.
@@ -69,6 +69,16 @@ impl FailureLock {
     }
 }
 
+/// Returns true if the user has edited their own entry at `time` or later. slapd writes its locks as the root DN.
+///
+/// Under `by self write`, a user could otherwise lock their own account during a failed bind, and so lower the threshold
+/// for all other users.
+fn is_own_edit(entry: &Entry, time: DirectoryTime) -> bool {
+    let modified = entry.text("modifyTimestamp").and_then(DirectoryTime::from_generalized);
+    modified.is_some_and(|modified| modified.unix_seconds() >= time.unix_seconds())
+        && entry.text("modifiersName").is_some_and(|name| policy::folded(name) == policy::folded(&entry.dn))
+}
+
 impl EarlyLockout {
     pub(super) fn of(
         entry: &Entry,
@@ -77,13 +87,16 @@ impl EarlyLockout {
         policies: &Policies,
     ) -> Option<Self> {
         let assumed = applied.enforced.limits();
-        let lock = FailureLock::of(entry).filter(|lock| !lock.is_allowed_by(assumed))?;
+        let lock = FailureLock::of(entry)?;
+        if lock.count() < LOWEST_ASSUMED_THRESHOLD || lock.is_allowed_by(assumed) {
+            return None;
+        }
         // An account that names a readable policy has no hidden one, so its lock has another cause.
         if reference.dn().is_some_and(|dn| policies.get(dn).is_some()) {
             return None;
         }
         let policy = LockoutPolicy {
-            max_failures: lock.count().max(LOWEST_ASSUMED_THRESHOLD),
+            max_failures: lock.count(),
             window: assumed.filter(|it| it.counts(lock.first, lock.last)).and_then(|it| it.window),
             lockout: assumed.and_then(|it| it.lockout),
         };

@@ -35,7 +35,7 @@ impl Inquiry<'_> {
             };
             reader.early_lockouts.lock().note_second_read(&server, &dn, last_failure);
         }
-        reader.early_lockouts.lock().apply(&server, Arc::make_mut(&mut self.directory));
+        reader.early_lockouts.lock().apply(&server, Arc::make_mut(&mut self.directory), reader.clock.now());
         Ok(())
     }
 }

@@ -1,17 +1,21 @@
 //! Healthy OpenLDAP sites, at which neither clients nor administrators may end the verdict by accident.
 
+use std::io;
+use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
 use bindproxy_tests::free_ipa::time_after;
-use bindproxy_tests::front;
+use bindproxy_tests::front::{self, Front, Request, Script, Server};
+use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{ADMIN, PEOPLE, SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
+use parking_lot::Mutex;
 
-use super::Expected;
 use super::openldap::{POLICY, SECOND, Site, add_people};
+use super::{Expected, cleartext};
 
 #[test]
 fn manual_locks_and_a_lockout_under_an_earlier_policy() {
@@ -36,6 +40,37 @@ fn manual_locks_and_a_lockout_under_an_earlier_policy() {
         running.guess(&dn, 5);
     }
     running.guess(&earlier, 2);
+    running.assert_stays("Safe");
+}
+
+/// A user's own connection, which locks the account before the proxy sees the response to a failed bind.
+struct OwnLock(Mutex<Connection>);
+
+impl Script for OwnLock {
+    fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
+        let answers = server.pass(request)?;
+        if let Some((dn, _)) = request.login().filter(|(_, password)| password == "guess 0") {
+            front::replace(&mut self.0.lock(), &dn, &[("pwdAccountLockedTime", &time_after(0))]);
+        }
+        Ok(answers.octets())
+    }
+}
+
+#[test]
+fn a_user_who_locks_their_own_account_during_a_failed_bind() {
+    let access = vec!["to * by self write by * read".to_owned()];
+    let site = Site::start(|_| Settings { access, ..Settings::default() });
+    let dn = site.slapd.add_user("mallory", "right");
+    let mut own = site.slapd.endpoint().connect();
+    assert_eq!(own.bind(&dn, "right"), SUCCESS);
+    let front = Front::before(site.slapd.endpoint(), Arc::new(OwnLock(Mutex::new(own))));
+    let running = site.play("own lock", |it| {
+        it.arguments = cleartext(&front.endpoint(), &[]);
+        it.has_soft_lockout = true;
+        it.expected = Expected::Reason("Safe");
+    });
+    running.guess(&dn, 2);
+    assert_eq!(login(&site.slapd.endpoint(), &dn, "right"), INVALID_CREDENTIALS);
     running.assert_stays("Safe");
 }
 

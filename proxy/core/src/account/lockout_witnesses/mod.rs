@@ -4,6 +4,7 @@
 mod tests;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bindproxy_status::UnprotectedReason;
 
@@ -15,6 +16,11 @@ use super::time::DirectoryTime;
 use crate::time::ProcessTick;
 
 const MAX_WITNESSES: usize = 32;
+/// A single lockout may be a coincidence: an administrator or another replica can set the lock while a bind fails.
+/// Trusting it would throttle every user after a typo. So a single one counts only from this number of failures, and
+/// lowers the threshold only for [`SINGLE_LOCKOUT_LIFETIME`]. Two alike have neither limit.
+const LOWEST_SINGLE_THRESHOLD: u32 = 3;
+const SINGLE_LOCKOUT_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// What the read before a rejected bind has shown, at the same server.
 #[derive(Clone, Copy, Debug)]
@@ -29,6 +35,7 @@ struct LockoutWitness {
     server: Arc<str>,
     dn: Arc<str>,
     lockout: Arc<EarlyLockout>,
+    noted_at: ProcessTick,
     /// When the directory first rejected a bind without counting it, which shows that it enforces the lock.
     enforced_at: Option<ProcessTick>,
     is_confirmed: bool,
@@ -73,10 +80,9 @@ impl EarlyLockouts {
         now: ProcessTick,
     ) -> bool {
         let Some(lockout) = &state.early_lockout else { return false };
-        if self.0.iter().any(|it| it.is_confirmed && it.lockout.covers(lockout)) {
+        if self.is_repeated(lockout) {
             return false;
         }
-        let was_watched = before.is_some_and(|before| before.has_locked(lockout));
         let is_same =
             |it: &LockoutWitness| it.server == *server && it.dn == state.dn && it.lockout.lock == lockout.lock;
         if let Some(known) = self.0.iter_mut().find(|it| is_same(it)) {
@@ -86,14 +92,25 @@ impl EarlyLockouts {
             }
             return !had_evidence && known.has_evidence();
         }
-        let (server, dn, lockout) = (server.clone(), state.dn.clone(), lockout.clone());
-        let witness = LockoutWitness { server, dn, lockout, enforced_at: None, is_confirmed: false };
-        let has_evidence = witness.has_evidence();
-        if !was_watched || !self.make_room() {
+        if !before.is_some_and(|before| before.has_locked(lockout)) || !self.make_room() {
             return false;
         }
+        let witness = LockoutWitness {
+            server: server.clone(),
+            dn: state.dn.clone(),
+            lockout: lockout.clone(),
+            noted_at: now,
+            enforced_at: None,
+            is_confirmed: false,
+        };
+        let has_evidence = witness.has_evidence();
         self.0.push(witness);
         has_evidence
+    }
+
+    /// Returns true if at least two confirmed lockouts have come as early as this one.
+    fn is_repeated(&self, lockout: &EarlyLockout) -> bool {
+        self.0.iter().filter(|it| it.is_confirmed && it.lockout.covers(lockout)).count() >= 2
     }
 
     fn make_room(&mut self) -> bool {
@@ -137,7 +154,7 @@ impl EarlyLockouts {
     /// Lowers the thresholds of a server whose policies have just been read, unless these explain the lockouts.
     ///
     /// An unlock changes nothing, or the next account would be locked in the same way.
-    pub fn apply(&mut self, server: &str, directory: &mut Directory) {
+    pub fn apply(&mut self, server: &str, directory: &mut Directory, now: ProcessTick) {
         self.0.retain_mut(|it| {
             let is_own = *it.server == *server;
             if is_own && !it.is_confirmed && directory.policies.last_change > it.lockout.policies_changed {
@@ -147,12 +164,20 @@ impl EarlyLockouts {
                 return !is_own;
             }
             it.is_confirmed |= it.is_pending(server) && !it.lockout.may_be_ignored;
-            if it.is_confirmed {
-                directory.policies.lower(it.lockout.policy_dn.as_deref(), it.lockout.policy);
-                directory.note_gap(UnprotectedReason::EarlyLockout, &it.dn);
-            }
             true
         });
+        let unexplained = |it: &&LockoutWitness| it.is_confirmed && !it.lockout.is_explained_by(&directory.policies);
+        let witnesses: Vec<&LockoutWitness> = self.0.iter().filter(unexplained).collect();
+        for witness in witnesses {
+            let is_repeated = self.is_repeated(&witness.lockout);
+            if !is_repeated && witness.lockout.policy.max_failures < LOWEST_SINGLE_THRESHOLD {
+                continue;
+            }
+            directory.note_gap(UnprotectedReason::EarlyLockout, &witness.dn);
+            if is_repeated || now.since(witness.noted_at) < SINGLE_LOCKOUT_LIFETIME {
+                directory.policies.lower(witness.lockout.policy_dn.as_deref(), witness.lockout.policy);
+            }
+        }
     }
 
     pub fn retain_servers(&mut self, is_kept: impl Fn(&str) -> bool) {

@@ -44,7 +44,7 @@ fn note(lockouts: &mut EarlyLockouts, before: Option<&AccountState>, after: &Acc
 
 /// Returns the threshold that a survey has lowered the policy to.
 fn lowered(lockouts: &mut EarlyLockouts, server: &str, mut directory: Directory) -> Option<u32> {
-    lockouts.apply(server, &mut directory);
+    lockouts.apply(server, &mut directory, ProcessTick(0));
     let threshold = directory.policies.strictest()?.policy()?.max_failures;
     directory.gaps.contains(&UnprotectedReason::EarlyLockout).then_some(threshold)
 }
@@ -69,6 +69,68 @@ fn only_a_forwarded_bind_that_sets_the_lock_by_itself_lowers_the_threshold() {
         note(&mut lockouts, before.as_ref(), &state);
         assert_eq!(lowered(&mut lockouts, "server", directory.clone()), expected, "{why}");
     }
+}
+
+#[test]
+fn a_lock_that_the_user_has_written_does_not_lower_the_threshold() {
+    let lax = directory("TRUE", "9", CHANGED);
+    let now = DirectoryTime::from_generalized("20261217190100Z").unwrap();
+    for (why, modifier, modified, expected) in [
+        ("the user", "UID=Alice", LOCKED, None),
+        ("slapd", "cn=admin", LOCKED, Some(3)),
+        ("a replica, which keeps the user's earlier edit", "uid=alice", CHANGED, Some(3)),
+    ] {
+        let attributes: [(&str, &[&str]); 5] = [
+            ("entryUUID", &["a"]),
+            ("pwdFailureTime", &SLOW),
+            (LOCKED_SINCE, &[LOCKED]),
+            ("modifiersName", &[modifier]),
+            ("modifyTimestamp", &[modified]),
+        ];
+        let after = read::state(&entry("uid=alice", &attributes), &lax, now).unwrap();
+        let mut lockouts = EarlyLockouts::default();
+        note(&mut lockouts, Some(&state(&lax, &SLOW[..2], &[], &[])), &after);
+        assert_eq!(lowered(&mut lockouts, "server", lax.clone()), expected, "{why}");
+    }
+}
+
+/// Notes that a forwarded bind has locked `dn` with this number of failures.
+fn watch(lockouts: &mut EarlyLockouts, directory: &Directory, dn: &str, failures: usize) {
+    let failures = &SLOW[SLOW.len() - failures..];
+    let before = state(directory, &failures[..failures.len() - 1], &[], &[]);
+    note(lockouts, Some(&before), &AccountState { dn: dn.into(), ..locked(directory, failures) });
+}
+
+#[test]
+fn a_threshold_of_two_needs_two_lockouts_and_one_of_one_is_never_assumed() {
+    let lax = directory("TRUE", "9", CHANGED);
+    for (failures, expected) in [(1, [None, None]), (2, [None, Some(2)]), (3, [Some(3), Some(3)])] {
+        let mut lockouts = EarlyLockouts::default();
+        let thresholds = ["uid=alice", "uid=bob"].map(|dn| {
+            watch(&mut lockouts, &lax, dn, failures);
+            lowered(&mut lockouts, "server", lax.clone())
+        });
+        assert_eq!(thresholds, expected, "{failures} failures");
+    }
+}
+
+#[test]
+fn a_single_lockout_lowers_the_threshold_for_a_day_and_a_second_one_for_good() {
+    const DAY: u64 = 24 * 60 * 60 * 1_000;
+    let lax = directory("TRUE", "9", CHANGED);
+    let threshold_at = |lockouts: &mut EarlyLockouts, now| {
+        let mut directory = lax.clone();
+        lockouts.apply("server", &mut directory, ProcessTick(now));
+        assert!(directory.gaps.contains(&UnprotectedReason::EarlyLockout));
+        directory.policies.strictest().unwrap().policy().unwrap().max_failures
+    };
+    let mut lockouts = EarlyLockouts::default();
+    watch(&mut lockouts, &lax, "uid=alice", 3);
+    // Another bind of the same account is no second lockout.
+    note(&mut lockouts, Some(&locked(&lax, &SLOW)), &locked(&lax, &SLOW));
+    assert_eq!([DAY - 1, DAY].map(|now| threshold_at(&mut lockouts, now)), [3, 9]);
+    watch(&mut lockouts, &lax, "uid=bob", 3);
+    assert_eq!(threshold_at(&mut lockouts, 100 * DAY), 3);
 }
 
 #[test]
