@@ -12,14 +12,14 @@ use crate::fixture::{HELD, plan, slapd};
 
 const ROUNDS: usize = 100;
 
-fn administrator(lab: &Lab, pod: usize) -> Connection {
+pub(crate) fn administrator(lab: &Lab, pod: usize) -> Connection {
     let mut connection = lab.pod(pod).endpoint().connect();
     assert_eq!(connection.bind(ADMIN, ADMIN_PASSWORD), 0);
     connection
 }
 
 /// Returns the time until the change was confirmed.
-fn change(administrator: &mut Connection, dn: &str, password: &str) -> Duration {
+pub(crate) fn change(administrator: &mut Connection, dn: &str, password: &str) -> Duration {
     let change = request::modify(dn, &[(Change::Replace, "userPassword", &[password.as_bytes()])]);
     let watch = Stopwatch::start();
     assert_eq!(administrator.ask(&change).code(), 0);

@@ -10,11 +10,12 @@ use bindproxy_tests::lab::device::begin_login;
 use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::proxy::binary;
 use bindproxy_tests::releases;
-use bindproxy_tests::request;
+use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::wait::{self, Stopwatch};
 use parking_lot::RwLock;
 
 use crate::fixture::{SOON, plan, slapd};
+use crate::password_change::{administrator, change};
 
 const DEVICES: usize = 20;
 /// A device's pause between two attempts.
@@ -51,6 +52,41 @@ fn the_directory_counts_one_failure_of_each_device_over_the_whole_roll() {
 fn an_update_from_the_previous_release_and_its_rollback_forget_no_failure() {
     let previous = releases::previous().binary();
     roll("updated", &previous, &[binary(), previous.clone()]);
+}
+
+/// The previous release stores each failure of these names under two hashes, and this build under one.
+#[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
+fn during_an_update_a_flush_or_a_password_change_at_either_release_ends_the_failures_at_both() {
+    let mut lab = Lab::prepare(&plan(2));
+    lab.pod_mut(0).set_program(&releases::previous().binary());
+    lab.launch(&[0, 1]);
+    lab.wait_until_whole(SOON);
+    let flush: fn(&Lab, usize, &str) = |lab, pod, name| {
+        slapd().modify(name, &[(Change::Replace, "userPassword", &[b"next"])]);
+        assert_eq!(lab.pod(pod).flush(name).acknowledged, ["pod-0", "pod-1"]);
+    };
+    let change_password: fn(&Lab, usize, &str) = |lab, pod, name| {
+        change(&mut administrator(lab, pod), name, "next");
+        lab.pod(pod).wait_until_heard();
+    };
+    let log_in = |pod: usize, name: &str| {
+        let code = lab.pod(pod).endpoint().connect().bind(name, "next");
+        lab.pod(pod).wait_until_heard();
+        code
+    };
+    for user in ["Özlem", "ann  lee"] {
+        for (way, end_failures) in [("flush", flush), ("change", change_password)] {
+            // A login at one pod ends the failure at the other too, so each pod is asked about a user of its own.
+            for [fails_at, ends_at, logs_in_at] in (0..8).map(|bits| [bits >> 2, (bits >> 1) & 1, bits & 1]) {
+                let name = slapd().add_user(&format!("{user}-{way}-{fails_at}-{ends_at}-{logs_in_at}"), "right");
+                assert_eq!([fails_at, 0, 1].map(|pod| log_in(pod, &name)), [49; 3], "{name}");
+                assert_eq!(slapd().binds(&name), 1, "{name}");
+                end_failures(&lab, ends_at, &name);
+                assert_eq!(log_in(logs_in_at, &name), 0, "{name}");
+            }
+        }
+    }
 }
 
 /// Stops the devices also when the test fails, which would otherwise wait for them for ever.
