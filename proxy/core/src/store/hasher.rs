@@ -24,7 +24,6 @@ pub struct Hasher<'a> {
 #[derive(Default)]
 pub(super) struct CommonHashes {
     with_previous_key: AtomicBool,
-    with_ascii_folding: AtomicBool,
 }
 
 impl<'a> Hasher<'a> {
@@ -109,12 +108,6 @@ impl<'a> Hasher<'a> {
         self.common.with_previous_key.store(with_previous_key, Ordering::Relaxed);
     }
 
-    /// Sets whether attempts go by the legacy hashes. This is necessary while a member of the release a7f345f runs,
-    /// because members ask the directory once only if they agree on the hash.
-    pub fn set_hash_with_ascii_folding(self, with_ascii_folding: bool) {
-        self.common.with_ascii_folding.store(with_ascii_folding, Ordering::Relaxed);
-    }
-
     #[inline]
     fn hashes_with_previous_key(self) -> bool {
         self.common.with_previous_key.load(Ordering::Relaxed)
@@ -122,7 +115,7 @@ impl<'a> Hasher<'a> {
 
     #[inline]
     fn with_common_hashes_first(self, credential: Credential) -> Credential {
-        if let Credential { previous: None, legacy: [None, _], .. } = credential {
+        if credential.previous.is_none() {
             return credential;
         }
         let Credential { name, digest, previous, legacy } = credential;
@@ -131,19 +124,13 @@ impl<'a> Hasher<'a> {
     }
 
     /// Puts first the hashes that every member can compute, because those are the ones that are stored and sent to
-    /// peers. During a key rotation or a rolling update, they are not this member's newest.
+    /// peers. During a key rotation, they are not this member's newest.
     fn common_first<H>(
         self,
         mut first: H,
         mut previous: Option<H>,
         mut legacy: [Option<H>; 2],
     ) -> (H, Option<H>, [Option<H>; 2]) {
-        if let [Some(first_legacy), previous_legacy] = &mut legacy
-            && self.common.with_ascii_folding.load(Ordering::Relaxed)
-        {
-            std::mem::swap(&mut first, first_legacy);
-            std::mem::swap(&mut previous, previous_legacy);
-        }
         if let Some(previous) = &mut previous
             && self.hashes_with_previous_key()
         {
@@ -157,9 +144,6 @@ impl<'a> Hasher<'a> {
 #[cfg(test)]
 impl Clone for CommonHashes {
     fn clone(&self) -> Self {
-        Self {
-            with_previous_key: self.with_previous_key.load(Ordering::Relaxed).into(),
-            with_ascii_folding: self.with_ascii_folding.load(Ordering::Relaxed).into(),
-        }
+        Self { with_previous_key: self.with_previous_key.load(Ordering::Relaxed).into() }
     }
 }

@@ -214,8 +214,7 @@ pub struct Credential {
     pub digest: Digest,
     /// Both hashes under the previous hashing key, while that is still accepted.
     pub previous: Option<(NameKey, Digest)>,
-    /// The legacy hashes of the two pairs above, if they differ (see `legacy_hashes.rs`). While a member knows only the
-    /// legacy hashes, those stand above, and the newer ones here.
+    /// The legacy hashes of the two pairs above, if they differ (see `legacy_hashes.rs`).
     pub legacy: [Option<(NameKey, Digest)>; 2],
 }
 

@@ -95,7 +95,7 @@ impl<W> BindCache<W> {
     fn purge_name(&self, name: &[u8], cause: PurgeCause, now: Tick) -> Flushed {
         let NameKeys { current, previous, legacy } = self.hasher().name_keys(name);
         let mut flushed = self.purge(std::iter::once(current).chain(previous), cause, now);
-        // The name's other hashes hold copies of the same failures, so do not count them twice.
+        // A failure under a legacy hash may have a copy under the current one, so do not count them twice.
         let of_legacy = self.purge(legacy.into_iter().flatten(), cause, now);
         flushed.removed = flushed.removed.max(of_legacy.removed);
         flushed.effects.extend(of_legacy.effects);

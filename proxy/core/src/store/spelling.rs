@@ -11,7 +11,7 @@ pub(super) struct Spelling<'a> {
     /// Without surplus spaces, if it has any. Directories disagree about them, so a failure with them may be that of an
     /// unknown name with the right password. A flush or a new password still has to reach it.
     pub(super) likely: Option<Vec<u8>>,
-    /// As [`FoldedName`] leaves it, if that is not the only form. The release a7f345f hashes this one.
+    /// As [`FoldedName`] leaves it, if that is not the only form. The legacy hash is made from it.
     pub(super) ascii_folded: Option<&'a [u8]>,
 }
 

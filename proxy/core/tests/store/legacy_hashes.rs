@@ -1,4 +1,4 @@
-//! Names that the release a7f345f hashes in another way than all later ones.
+//! Names that the state files of the build a7f345f hold under another hash than all later ones.
 
 use bindproxy_core::store::{FlushScope, HashKey, Keys, LdapVersion, NameQuery, StorePolicy};
 
@@ -32,78 +32,83 @@ fn is_last_good(world: &World, name: &str, password: &str) -> bool {
     world.cache.shards().is_last_good(&credential)
 }
 
+/// Returns `world` with what a7f345f has stored after a login with `right` and a failure of `next`.
+fn restored(mut world: World, name: &str) -> World {
+    let mut stored = of_a7f345f();
+    stored.succeed(name, "right");
+    stored.fail(name, "next");
+    copy(&stored, &mut world);
+    world.tick();
+    world
+}
+
+fn live_failures(world: &World, name: &str) -> usize {
+    let explained = world.cache.explain(NameQuery::Name(name.as_bytes()), world.now);
+    explained.iter().flat_map(|it| &it.entries).filter(|entry| !entry.remaining.is_zero()).count()
+}
+
 #[test]
-fn failures_and_good_passwords_pass_in_both_directions() {
+fn stored_failures_and_good_passwords_are_found_even_during_a_key_rotation() {
     for name in NAMES {
-        for (mut from, mut to) in
-            [(of_a7f345f(), World::new()), (of_a7f345f(), with_keys(2, Some(1), true)), (World::new(), of_a7f345f())]
-        {
-            from.succeed(name, "right");
-            from.fail(name, "stale");
-            copy(&from, &mut to);
-            assert_eq!(to.fail(name, "stale"), AnsweredBy::Cache, "{name}");
-            assert!(is_last_good(&to, name, "right"), "{name}");
+        for world in [World::new(), with_keys(2, Some(1), true)] {
+            let mut world = restored(world, name);
+            assert_eq!(world.fail(name, "next"), AnsweredBy::Cache, "{name}");
+            assert!(is_last_good(&world, name, "right"), "{name}");
         }
     }
 }
 
 #[test]
-fn a_purge_at_one_release_voids_failures_at_the_other() {
-    let purges: [fn(&mut World, &str); 4] = [
+fn new_facts_are_stored_only_under_the_current_hash() {
+    for name in NAMES {
+        let mut world = World::new();
+        world.succeed(name, "right");
+        world.fail(name, "stale");
+        assert_eq!(world.fail(name, "stale"), AnsweredBy::Cache, "{name}");
+        assert_eq!(world.cache.stats().live, 1, "{name}");
+        let legacy = world.cache.hasher().name_keys(name.as_bytes()).legacy[0].unwrap();
+        assert_eq!(world.cache.explain(NameQuery::Keys(&[legacy]), world.now), None, "{name}");
+    }
+}
+
+#[test]
+fn a_purge_ends_a_stored_failure_whether_or_not_it_was_copied() {
+    let purges: [fn(&mut World, &str); 3] = [
         |world, name| drop(world.cache.flush(FlushScope::Name(name.as_bytes()), world.now)),
         |world, name| drop(world.cache.password_changed(name.as_bytes(), world.now)),
-        |world, name| assert_eq!(world.fail(name, "former"), AnsweredBy::Upstream),
-        |world, name| {
-            let credential = world.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), b"next");
-            assert_eq!(world.cache.account_changed(&credential, world.now).len(), 1);
-            let _ = world.cache.sync_legacy_hashes(&credential, world.now);
-        },
+        |world, name| assert_eq!(world.fail(name, "right"), AnsweredBy::Upstream),
     ];
     for (name, purge) in NAMES.into_iter().flat_map(|name| purges.map(|purge| (name, purge))) {
-        for is_at_a7f345f in [true, false] {
-            let (mut old, mut new) = (of_a7f345f(), World::new());
-            new.succeed(name, "former");
-            new.fail(name, "next");
-            copy(&new, &mut old);
-            let (here, there) = if is_at_a7f345f { (&mut old, &mut new) } else { (&mut new, &mut old) };
-            here.tick();
-            purge(here, name);
-            copy(here, there);
-            assert_eq!(there.succeed(name, "next"), AnsweredBy::Upstream, "{name}, {is_at_a7f345f}");
+        for is_copied in [true, false] {
+            let mut world = restored(World::new(), name);
+            if is_copied {
+                assert_eq!(world.fail(name, "next"), AnsweredBy::Cache, "{name}");
+                world.tick();
+            }
+            purge(&mut world, name);
+            assert_eq!(world.succeed(name, "next"), AnsweredBy::Upstream, "{name}, {is_copied}");
         }
     }
 }
 
 #[test]
-fn a_change_under_another_spelling_ends_the_copy_too() {
-    let mut world = World::new();
-    world.fail("cn=ÖZLEM ÜNAL", "next");
-    let _ = world.cache.password_changed("cn=Özlem Ünal".as_bytes(), world.now);
-    assert_eq!(world.succeed("cn=ÖZLEM ÜNAL", "next"), AnsweredBy::Upstream);
-}
-
-#[test]
-fn beside_a7f345f_attempts_go_by_its_hashes() {
-    let (old, new) = (of_a7f345f(), with_keys(2, Some(1), true));
-    new.cache.hasher().set_hash_with_previous_key(true);
-    new.cache.hasher().set_hash_with_ascii_folding(true);
-    for name in NAMES {
-        let [there, here] = [&old, &new].map(|it| it.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), b"p"));
-        assert_eq!((here.name, here.digest), (there.name, there.digest), "{name}");
-        assert_eq!(new.cache.hasher().name_keys(name.as_bytes()), here.name_keys(), "{name}");
-    }
+fn a_change_under_another_spelling_ends_the_stored_failure_too() {
+    let name = "cn=Özlem Ünal";
+    let mut world = restored(World::new(), name);
+    let _ = world.cache.password_changed("cn=özlem ünal".as_bytes(), world.now);
+    assert_eq!(world.succeed(name, "next"), AnsweredBy::Upstream);
+    assert_eq!(live_failures(&world, name), 0);
 }
 
 #[test]
 fn a_copy_is_made_once_and_is_no_second_failure() {
-    let (mut world, name) = (World::new(), NAMES[0]);
-    world.succeed(name, "right");
-    world.fail(name, "stale");
-    for password in ["right", "stale"] {
+    let name = NAMES[0];
+    let mut world = restored(World::new(), name);
+    for password in ["right", "next"] {
         world.present(name, password, 0, "");
         let credential = world.cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
         assert_eq!(world.cache.sync_legacy_hashes(&credential, world.now), []);
     }
-    assert_eq!(world.cache.explain(NameQuery::Name(name.as_bytes()), world.now).unwrap().entries.len(), 1);
+    assert_eq!(live_failures(&world, name), 1);
     assert_eq!(world.cache.flush(FlushScope::Name(name.as_bytes()), world.now).removed, 1);
 }

@@ -341,11 +341,6 @@ impl Node {
         };
         let with_previous_key = self.members.iter().any(lags);
         step.cache.hasher().set_hash_with_previous_key(with_previous_key);
-        // The only release without records of accounts is also the only one that folds just ASCII in names (see
-        // `store/legacy_hashes.rs`).
-        let folds_only_ascii =
-            |member: &Member| member.features & ACCOUNT_RECORDS == 0 && member.state() != members::State::Left;
-        step.cache.hasher().set_hash_with_ascii_folding(self.members.iter().any(folds_only_ascii));
         self.owners = Owners::new(self.settings.node, owners().map(|member| member.node), keys, with_previous_key);
         self.owners.all_members_limit_logins = owners().all(|member| member.features & LOGIN_SLOTS != 0);
         step.effects.push(NodeEffect::OwnersChanged);
