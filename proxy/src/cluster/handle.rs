@@ -222,11 +222,6 @@ impl ClusterHandle {
         self.owners.load().as_ref().map_or(1, |owners| owners.count())
     }
 
-    /// Returns false while a member is of a release that sends any number of logins at once.
-    pub fn all_members_limit_logins(&self) -> bool {
-        self.owners.load().as_ref().is_none_or(|owners| owners.all_members_limit_logins)
-    }
-
     /// Returns whether a bind is refused when the owner of its name cannot be asked.
     pub fn is_strict(&self) -> bool {
         matches!(**self.coordination.load(), Coordination::Strict)

@@ -1,7 +1,7 @@
 //! The messages about statistics. They travel as queries, in the format of postcard.
 //!
-//! That format has no field names. So variants may be added at the end, but a change to any type within them needs another
-//! bit than [`STATISTICS`](bindproxy_core::cluster::message::STATISTICS).
+//! That format has no field names. So variants may be added at the end, but a change to any type within them needs a new
+//! bit beside [`FEATURES`](bindproxy_core::cluster::message::FEATURES).
 
 use bindproxy_core::cluster::message::NodeId;
 use bindproxy_core::stats::joint::{Notice, Order, Snapshot};

@@ -41,8 +41,6 @@ pub struct Member {
     pub name: String,
     pub phase: MemberPhase,
     pub keys: KeyIds,
-    /// The bits of [`Hello::features`].
-    pub features: u64,
     /// Failed binds that it held when it was last heard from.
     pub entries: u32,
     /// The connection that this node dialled.
@@ -97,7 +95,7 @@ pub struct Members {
 impl Members {
     /// Adds a connection. Returns the one that it replaces, which has to be closed.
     pub fn linked(&mut self, link: LinkId, direction: Direction, hello: &Hello) -> Option<LinkId> {
-        let Hello { oldest: _, newest: _, features, cluster: _, node, name, keys, now: _, phase, entries, port: _ } =
+        let Hello { oldest: _, newest: _, features: _, cluster: _, node, name, keys, now: _, phase, entries, port: _ } =
             hello;
         // The previous run of the same name is over, however its connections ended.
         self.by_node.retain(|other, member| other == node || member.name != *name || member.gone.is_none());
@@ -106,7 +104,6 @@ impl Members {
             name: name.clone(),
             phase: *phase,
             keys: *keys,
-            features: *features,
             entries: *entries,
             dialled: None,
             accepted: None,

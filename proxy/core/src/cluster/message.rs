@@ -12,20 +12,11 @@ pub const PROTOCOL: u16 = 1;
 /// The oldest protocol version that this build still speaks.
 pub const OLDEST_PROTOCOL: u16 = 1;
 
-/// The bit in [`Hello::features`] of a member that reports its writes and understands [`Message::Searches`].
-pub(crate) const SEARCH_CACHE: u64 = 1;
-/// The bit of a member that keeps the records of accounts, and includes them in comparisons.
-pub(crate) const ACCOUNT_RECORDS: u64 = 2;
-/// The bit of a member that keeps to its share of the logins that an account may have in flight.
-pub(crate) const LOGIN_SLOTS: u64 = 4;
-/// The bit of a member that keeps the events of the limit on guessing, and includes them in comparisons.
-pub(crate) const GUESS_LIMIT: u64 = 8;
+/// The bits that every member sets in [`Hello::features`]. Members of 0.9.0 check them, and share less with a member that
+/// lacks one, so never drop or reuse a bit.
+pub const FEATURES: u64 = 0b110_1111;
 /// The bit of a joining member that is about to restore a state file.
-pub(crate) const RESTORING: u64 = 16;
-/// The bit of a member that counts prevented lockouts together with the others, and takes over their statistics.
-pub const STATISTICS: u64 = 32;
-/// The bit of a member that understands [`Message::Introductions`].
-pub const INTRODUCTIONS: u64 = 64;
+pub(crate) const RESTORING: u64 = 0b001_0000;
 
 /// One run of a member: a random number, new at every start, so that a restarted pod is never confused with its
 /// previous run.

@@ -21,8 +21,6 @@ pub struct Owners {
     keys: KeyIds,
     /// A member does not have the current hashing key yet, so names are hashed with the previous one.
     with_previous_key: bool,
-    /// False while any of them runs a release that does not limit the logins of an account.
-    pub all_members_limit_logins: bool,
 }
 
 /// An attempt, hashed with the key that all owners have.
@@ -42,7 +40,7 @@ impl Owners {
         keys: KeyIds,
         with_previous_key: bool,
     ) -> Self {
-        Self { myself, others: others.into_iter().collect(), keys, with_previous_key, all_members_limit_logins: true }
+        Self { myself, others: others.into_iter().collect(), keys, with_previous_key }
     }
 
     pub fn owner_of(&self, credential: &Credential) -> Owner {

@@ -72,7 +72,7 @@ pub use origin::Origin;
 pub use policy::StorePolicy;
 pub use provisional_failures::{ProvisionalFailure, ProvisionalFailures};
 pub use purge::{FlushScope, Flushed};
-pub use replicate::{ComparedFacts, Export};
+pub use replicate::Export;
 pub use rules::{VerdictClass, VerdictRules};
 pub use saved::{Restorable, Role, Saved, SavedFile};
 pub use settle::{Outcome, Settled};

@@ -48,23 +48,6 @@ impl StoredFact<'_> {
     }
 }
 
-/// Selects the facts that two members compare in anti-entropy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ComparedFacts {
-    /// Facts after this time are left out, because they may still be on their way to the other member.
-    pub cut: Tick,
-    /// False if the other member keeps no records of accounts, so that the sums would never agree.
-    pub has_records: bool,
-    /// False if it skips the events of the limit on guessing, with the same effect.
-    pub has_guess_limit: bool,
-}
-
-impl From<Tick> for ComparedFacts {
-    fn from(cut: Tick) -> Self {
-        Self { cut, has_records: true, has_guess_limit: true }
-    }
-}
-
 impl<W> BindCache<W> {
     /// Merges a fact from a peer. Repeated facts change nothing, and their order does not matter. Binds that wait for
     /// an attempt of this node keep waiting.
@@ -173,17 +156,18 @@ impl<W> BindCache<W> {
         Export { facts, next: None }
     }
 
-    /// Returns the sums over the compared facts, except those that expire soon.
-    pub fn tree(&self, compared: impl Into<ComparedFacts>, now: Tick) -> Tree {
+    /// Returns the sums over the facts up to `cut`, except those that expire soon. Later facts may still be on their way to
+    /// the other member.
+    pub fn tree(&self, cut: Tick, now: Tick) -> Tree {
         let mut tree = Tree::new();
-        self.each_selected(compared.into(), now, |leaf, fingerprint, _| tree.add(leaf, fingerprint));
+        self.each_selected(cut, now, |leaf, fingerprint, _| tree.add(leaf, fingerprint));
         tree
     }
 
     /// Returns the facts that [`Self::tree`] sums up on `leaves`, each with its leaf and fingerprint.
-    pub fn on_leaves(&self, leaves: &[u16], compared: impl Into<ComparedFacts>, now: Tick) -> Vec<(u16, u64, Fact)> {
+    pub fn on_leaves(&self, leaves: &[u16], cut: Tick, now: Tick) -> Vec<(u16, u64, Fact)> {
         let mut found = Vec::new();
-        self.each_on_leaves(leaves, compared.into(), now, |leaf, fingerprint, held| {
+        self.each_on_leaves(leaves, cut, now, |leaf, fingerprint, held| {
             found.push((leaf, fingerprint, held.fact()));
         });
         found
@@ -191,24 +175,16 @@ impl<W> BindCache<W> {
 
     /// Like [`Self::on_leaves`], with only the fingerprints of each leaf. Beside an empty member, every leaf differs, and
     /// a copy of the facts would need as much memory as the store.
-    pub fn fingerprints(&self, leaves: &[u16], compared: ComparedFacts, now: Tick) -> HashMap<u16, Vec<u64>> {
+    pub fn fingerprints(&self, leaves: &[u16], cut: Tick, now: Tick) -> HashMap<u16, Vec<u64>> {
         let mut found: HashMap<u16, Vec<u64>> = HashMap::new();
-        self.each_on_leaves(leaves, compared, now, |leaf, fingerprint, _| {
-            found.entry(leaf).or_default().push(fingerprint)
-        });
+        self.each_on_leaves(leaves, cut, now, |leaf, fingerprint, _| found.entry(leaf).or_default().push(fingerprint));
         found
     }
 
-    fn each_on_leaves(
-        &self,
-        leaves: &[u16],
-        compared: ComparedFacts,
-        now: Tick,
-        mut each: impl FnMut(u16, u64, StoredFact<'_>),
-    ) {
+    fn each_on_leaves(&self, leaves: &[u16], cut: Tick, now: Tick, mut each: impl FnMut(u16, u64, StoredFact<'_>)) {
         let mut wanted = vec![false; 1 << 16];
         leaves.iter().for_each(|&leaf| wanted[usize::from(leaf)] = true);
-        self.each_selected(compared, now, |leaf, fingerprint, held| {
+        self.each_selected(cut, now, |leaf, fingerprint, held| {
             if wanted[usize::from(leaf)] {
                 each(leaf, fingerprint, held);
             }
@@ -226,22 +202,16 @@ impl<W> BindCache<W> {
         self.shards.after_clock_jump(jump, now)
     }
 
-    fn each_selected(
-        &self,
-        ComparedFacts { cut, has_records, has_guess_limit }: ComparedFacts,
-        now: Tick,
-        mut each: impl FnMut(u16, u64, StoredFact<'_>),
-    ) {
+    fn each_selected(&self, cut: Tick, now: Tick, mut each: impl FnMut(u16, u64, StoredFact<'_>)) {
         let selection = Selection { cut, now, max_ttl: self.policy.load().max_ttl };
         if let Some(flushed) = self.shards.flushed_until(cut) {
             each(tree::FLUSH_LEAF, tree::of_flush(flushed), StoredFact::FlushedAll(flushed));
         }
-        let slots = if has_records { self.records.read().slots() } else { 0 };
+        let slots = self.records.read().slots();
         for first in (0..slots).step_by(SLOTS_PER_LOCK as usize) {
             let records = self.records.read();
             let facts = (first..first.saturating_add(SLOTS_PER_LOCK)).flat_map(|slot| records.at(slot));
-            let known = facts.filter(|fact| has_guess_limit || !fact.event.kind.is_of_guess_limit());
-            for fact in known.filter(|fact| selection.has_event(&fact.event) && !fact.event.kind.is_blank()) {
+            for fact in facts.filter(|fact| selection.has_event(&fact.event) && !fact.event.kind.is_blank()) {
                 each(tree::leaf_of_record(fact.record_key), tree::of_event(&fact), StoredFact::Account(&fact));
             }
         }

@@ -25,8 +25,5 @@ pub(super) fn limits(targets: &Targets, cluster: Option<&ClusterHandle>) -> Vec<
             max_logins_in_flight(threshold)
         ));
     }
-    if cluster.is_some_and(|cluster| !cluster.all_members_limit_logins()) {
-        limits.push(format!("a member of an earlier release sends any number of logins at once, {RISK}; update it"));
-    }
     limits
 }

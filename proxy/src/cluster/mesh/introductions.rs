@@ -4,7 +4,7 @@
 //! without introductions each would be alone once those have gone.
 
 use bindproxy_core::cluster::event::Direction;
-use bindproxy_core::cluster::message::{INTRODUCTIONS, Introduction, MemberPhase, Message};
+use bindproxy_core::cluster::message::{Introduction, MemberPhase, Message};
 use bindproxy_core::cluster::wire::MAX_INTRODUCTIONS;
 
 use super::Mesh;
@@ -15,7 +15,7 @@ use super::link::Link;
 /// It passes on the addresses from which they called. One that this member has dialled may be that of a Service, which
 /// leads to another pod each time.
 pub(super) fn send(mesh: &Mesh, to: &Link) {
-    if to.features & INTRODUCTIONS == 0 || to.is_busy() {
+    if to.is_busy() {
         return;
     }
     let mut members = Vec::new();

@@ -55,8 +55,6 @@ pub(super) struct Link {
     pub(super) node: NodeId,
     /// The member's name, for the log.
     pub(super) name: String,
-    /// The bits of its [`Hello::features`].
-    pub(super) features: u64,
     /// Where it seems to listen: the address of the other end, with the port of its greeting.
     pub(super) listens: SocketAddr,
     pub(super) has_said_goodbye: Cell<bool>,
@@ -85,7 +83,6 @@ impl Link {
             direction,
             node: hello.node,
             name: hello.name.clone(),
-            features: hello.features,
             listens: SocketAddr::new(other_end.ip().to_canonical(), hello.port),
             has_said_goodbye: Cell::new(hello.phase == MemberPhase::Leaving),
             outbox: Outbox::default(),

@@ -23,10 +23,7 @@ use std::time::Duration;
 
 use super::event::{Direction, LinkId, MetricEvent, NodeEffect, NodeEvent};
 use super::members::{self, Beat, Member, Members};
-use super::message::{
-    ACCOUNT_RECORDS, GUESS_LIMIT, Hello, INTRODUCTIONS, KeyIds, LOGIN_SLOTS, MemberPhase, Message, NodeId,
-    OLDEST_PROTOCOL, PROTOCOL, RESTORING, SEARCH_CACHE, STATISTICS,
-};
+use super::message::{FEATURES, Hello, KeyIds, MemberPhase, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, RESTORING};
 use super::owners::Owners;
 use super::waiter::Waiter;
 use crate::store::BindCache;
@@ -155,13 +152,7 @@ impl Node {
         Hello {
             oldest: OLDEST_PROTOCOL,
             newest: PROTOCOL,
-            features: SEARCH_CACHE
-                | ACCOUNT_RECORDS
-                | LOGIN_SLOTS
-                | GUESS_LIMIT
-                | STATISTICS
-                | INTRODUCTIONS
-                | restoring,
+            features: FEATURES | restoring,
             cluster: self.settings.cluster.clone(),
             node: self.settings.node,
             name: self.settings.name.clone(),
@@ -342,7 +333,6 @@ impl Node {
         let with_previous_key = self.members.iter().any(lags);
         step.cache.hasher().set_hash_with_previous_key(with_previous_key);
         self.owners = Owners::new(self.settings.node, owners().map(|member| member.node), keys, with_previous_key);
-        self.owners.all_members_limit_logins = owners().all(|member| member.features & LOGIN_SLOTS != 0);
         step.effects.push(NodeEffect::OwnersChanged);
     }
 

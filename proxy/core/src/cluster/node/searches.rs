@@ -1,8 +1,8 @@
 //! Tells the other members the answers to searches, and the changes that remove them.
 
 use super::super::event::{LinkId, NodeEffect};
-use super::super::members::{Member, State};
-use super::super::message::{Message, SEARCH_CACHE};
+use super::super::members::State;
+use super::super::message::Message;
 use super::{Node, NodeStep};
 use crate::search_cache::update::{Change, SearchUpdate};
 
@@ -15,14 +15,7 @@ impl Node {
             SearchUpdate::Changed(change) => {
                 self.last_change = self.last_change.max(Some(change.until));
                 // A member without a common key is told too, and removes all its answers.
-                (
-                    self.members
-                        .iter()
-                        .filter(|member| knows_searches(member))
-                        .filter_map(|member| member.dialled)
-                        .collect(),
-                    false,
-                )
+                (self.members.iter().filter_map(|member| member.dialled).collect(), false)
             }
             SearchUpdate::Answered(_) => (self.sharing_links(), true),
         };
@@ -38,27 +31,22 @@ impl Node {
     /// Makes a member drop the answers from before this node's last write. It may have missed that write while this
     /// connection was down, and would go on serving the old data.
     pub(super) fn repeat_changes<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId) {
-        let missed = self.last_change.filter(|_| self.members.at(link).is_some_and(knows_searches));
-        if let Some(until) = missed {
+        if let Some(until) = self.last_change {
             let message =
                 Message::Searches { sent: step.now, update: SearchUpdate::Changed(Change::of_everything(until)) };
             self.send(step, vec![link], message);
         }
     }
 
-    /// Returns the connections for answers. There are none while a member of an older release does not report its writes.
+    /// Returns the connections for answers.
     fn sharing_links(&self) -> Vec<LinkId> {
         let others = || self.members.iter().filter(|member| member.state() != State::Left);
-        if others().count() >= MAX_SHARING_MEMBERS || !others().all(knows_searches) {
+        if others().count() >= MAX_SHARING_MEMBERS {
             return Vec::new();
         }
         let same_key = others().filter(|member| member.keys.current == self.settings.keys.current);
         same_key.filter_map(|member| member.dialled).collect()
     }
-}
-
-fn knows_searches(member: &Member) -> bool {
-    member.features & SEARCH_CACHE != 0
 }
 
 #[cfg(test)]
@@ -76,7 +64,7 @@ mod tests {
     use crate::time::Tick;
 
     /// Returns how many of these members get answers, and how many get changes.
-    fn told(others: &[(u64, KeyId)]) -> (usize, usize) {
+    fn told(others: &[KeyId]) -> (usize, usize) {
         let keys = |current| KeyIds { current, previous: None };
         let cache = BindCache::<Waiter<()>>::new(1, super::super::tests::policy());
         let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(1);
@@ -88,8 +76,8 @@ mod tests {
             keys: keys(KeyId(1)),
             lease_life: Duration::ZERO,
         });
-        for (number, &(features, key)) in (1..).zip(others) {
-            let hello = Hello { features, keys: keys(key), node: NodeId(number), ..node.hello(&cache, Tick(1)) };
+        for (number, &key) in (1..).zip(others) {
+            let hello = Hello { keys: keys(key), node: NodeId(number), ..node.hello(&cache, Tick(1)) };
             node.members.linked(LinkId(number), Direction::Dialled, &hello);
         }
         let event = NodeEvent::Searches(SearchUpdate::Changed(Change::of_everything(Tick(1))));
@@ -99,11 +87,10 @@ mod tests {
     }
 
     #[test]
-    fn changes_go_to_all_that_understand_them_and_answers_only_to_small_clusters_with_the_same_key() {
-        let (usual, older, other_key) = ((SEARCH_CACHE, KeyId(1)), (0, KeyId(1)), (SEARCH_CACHE, KeyId(2)));
+    fn changes_go_to_all_and_answers_only_to_small_clusters_with_the_same_key() {
+        let (usual, other_key) = (KeyId(1), KeyId(2));
         assert_eq!(told(&[usual; 4]), (4, 4));
         assert_eq!(told(&[usual; 5]), (0, 5));
-        assert_eq!(told(&[usual, older]), (0, 1));
         assert_eq!(told(&[usual, other_key]), (1, 2));
     }
 }

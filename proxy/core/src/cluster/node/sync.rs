@@ -10,10 +10,10 @@ use rand::RngExt;
 
 use super::super::event::{LinkId, MetricEvent};
 use super::super::members::Beat;
-use super::super::message::{ACCOUNT_RECORDS, GUESS_LIMIT, Leaf, MemberPhase, Message, Sums, SyncId};
+use super::super::message::{Leaf, MemberPhase, Message, Sums, SyncId};
 use super::push::send_facts;
 use super::{Node, NodeStep};
-use crate::store::{ComparedFacts, Fact, Tree};
+use crate::store::{Fact, Tree};
 use crate::time::{MAX_CLOCK_JUMP, Tick};
 
 /// Beats between two comparisons with a member chosen at random: 10 s.
@@ -53,7 +53,7 @@ enum Extent {
 struct ActiveSync {
     link: LinkId,
     sync: SyncId,
-    compared: ComparedFacts,
+    cut: Tick,
     tree: Tree,
     since: Beat,
     /// Leaves whose sums differ.
@@ -106,11 +106,6 @@ impl Node {
         }
     }
 
-    fn compared(&self, link: LinkId, cut: Tick) -> ComparedFacts {
-        let has = |feature: u64| self.members.at(link).is_some_and(|member| member.features & feature != 0);
-        ComparedFacts { cut, has_records: has(ACCOUNT_RECORDS), has_guess_limit: has(GUESS_LIMIT) }
-    }
-
     /// Now and then compares with a random member, even if nothing seems to be missing.
     pub(super) fn schedule_sync<S>(&mut self, step: &mut NodeStep<'_, S>, random: &mut impl rand::Rng) {
         let beat = self.beat;
@@ -150,18 +145,11 @@ impl Node {
                 Extent::All => step.now.after(MAX_CLOCK_JUMP),
                 Extent::Settled => Tick(step.now.0.saturating_sub(u64::try_from(PUSH_GRACE.as_millis()).unwrap_or(0))),
             };
-            let tree = step.cache.tree(self.compared(link, cut), step.now);
-            let (root, compared) = (tree.root(), self.compared(link, cut));
+            let tree = step.cache.tree(cut, step.now);
+            let root = tree.root();
             let since = self.beat;
-            self.syncs.active = Some(ActiveSync {
-                link,
-                sync,
-                compared,
-                tree,
-                since,
-                differing: Vec::new(),
-                unsent_leaves: Vec::new(),
-            });
+            self.syncs.active =
+                Some(ActiveSync { link, sync, cut, tree, since, differing: Vec::new(), unsent_leaves: Vec::new() });
             return self.send(step, vec![link], Message::Compare { sync, cut, root });
         }
     }
@@ -187,7 +175,7 @@ impl Node {
         cut: Tick,
         root: u64,
     ) {
-        let tree = step.cache.tree(self.compared(link, cut), step.now);
+        let tree = step.cache.tree(cut, step.now);
         if tree.root() == root {
             return self.send(step, vec![link], Message::Same { sync });
         }
@@ -207,7 +195,7 @@ impl Node {
     pub(super) fn on_branches<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, sync: SyncId, theirs: &Sums) {
         let Some(active) = self.syncs.active(link, sync) else { return };
         let branches = differing(theirs, |branch| active.tree.branch(branch));
-        let cut = active.compared.cut;
+        let cut = active.cut;
         step.count(MetricEvent::SyncDiffered);
         if branches.is_empty() {
             self.syncs.active = None;
@@ -226,7 +214,7 @@ impl Node {
     ) {
         let tree = match self.syncs.served.remove(&link) {
             Some(ServedTree { sync: served, tree, since: _ }) if served == sync => tree,
-            _ => step.cache.tree(self.compared(link, cut), step.now),
+            _ => step.cache.tree(cut, step.now),
         };
         for (place, &branch) in branches.iter().enumerate() {
             let leaf = |low: u8| u16::from(branch) << 8 | u16::from(low);
@@ -254,7 +242,7 @@ impl Node {
         if !last {
             return;
         }
-        let mut leaves = step.cache.fingerprints(&active.differing, active.compared, step.now);
+        let mut leaves = step.cache.fingerprints(&active.differing, active.cut, step.now);
         active.unsent_leaves = active
             .differing
             .drain(..)
@@ -286,7 +274,7 @@ impl Node {
         let count = active.unsent_leaves.iter().take(most).take_while(fits).count().max(1);
         let rest = active.unsent_leaves.split_off(count);
         let leaves = std::mem::replace(&mut active.unsent_leaves, rest);
-        let (sync, cut) = (active.sync, active.compared.cut);
+        let (sync, cut) = (active.sync, active.cut);
         self.send(step, vec![link], Message::Leaves { sync, cut, leaves });
     }
 
@@ -301,7 +289,7 @@ impl Node {
     ) {
         let indexes: Vec<u16> = leaves.iter().map(|leaf| leaf.index).collect();
         let mut mine: HashMap<u16, Vec<(u64, Fact)>> = HashMap::new();
-        for (leaf, fingerprint, fact) in step.cache.on_leaves(&indexes, self.compared(link, cut), step.now) {
+        for (leaf, fingerprint, fact) in step.cache.on_leaves(&indexes, cut, step.now) {
             mine.entry(leaf).or_default().push((fingerprint, fact));
         }
         let mut lacking = Vec::new();
@@ -328,7 +316,7 @@ impl Node {
         if !leaves.is_empty() {
             let wanted: HashSet<u64> = leaves.iter().flat_map(|leaf| &leaf.fingerprints).copied().collect();
             let indexes: Vec<u16> = leaves.iter().map(|leaf| leaf.index).collect();
-            let held = step.cache.on_leaves(&indexes, active.compared, step.now).into_iter();
+            let held = step.cache.on_leaves(&indexes, active.cut, step.now).into_iter();
             let facts = held.filter(|(_, print, _)| wanted.contains(print)).map(|(_, _, fact)| fact).collect();
             send_facts(step, &[link], facts);
         }

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, OpenLdap};
-use crate::store::record::{AccountEvent, AccountFact, EventKind};
-use crate::store::{BindCache, ComparedFacts, Fact, Origin, fixture};
+use crate::store::Origin;
 
 /// With `extraGuesses: 0`, everybody is stopped as soon as a prevented lock begins.
 fn strict() -> Site {
@@ -181,27 +180,6 @@ fn after_a_change_earlier_guesses_count_again() {
             site.sends(1, &format!("guess {number}"));
         }
         assert!(!site.sends(1, "new"));
-    }
-}
-
-#[test]
-fn members_that_do_not_know_the_count_leave_it_out_of_their_comparison() {
-    let mut site = Site::with_good_password(OpenLdap);
-    site.guesses_until_stopped(1);
-    let earlier_release = BindCache::<()>::new(100, fixture::policy());
-    for fact in site.cache.export(0, 1_000, site.now).facts {
-        let Fact::Account(AccountFact { event: AccountEvent { kind, .. }, .. }) = fact else {
-            let _ = earlier_release.merge(&fact, site.now);
-            continue;
-        };
-        if !matches!(kind, EventKind::Guesses(_) | EventKind::PreventedLock(_) | EventKind::GuessingSource(_)) {
-            let _ = earlier_release.merge(&fact, site.now);
-        }
-    }
-    for has_guess_limit in [false, true] {
-        let compared = ComparedFacts { has_guess_limit, ..site.now.next().into() };
-        let [own, other] = [&site.cache, &earlier_release].map(|cache| cache.tree(compared, site.now).root());
-        assert_eq!(own == other, !has_guess_limit);
     }
 }
 

@@ -216,18 +216,6 @@ impl EventKind {
         matches!(self, Self::HeldBack { .. })
     }
 
-    /// Returns true for the events that came with the limit on guessing. The releases up to 0.2.0 do not know them.
-    pub(in crate::store) fn is_of_guess_limit(&self) -> bool {
-        matches!(
-            self,
-            Self::Guesses(_)
-                | Self::PreventedLock(_)
-                | Self::GuessingSource(_)
-                | Self::CounterReset
-                | Self::RefusedAtLock
-        )
-    }
-
     /// Returns true for the events that a full table gives up only with their whole record. Without them, a guesser who
     /// fills the table would have no limit.
     pub(super) fn is_evicted_last(&self) -> bool {
