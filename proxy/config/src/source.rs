@@ -23,10 +23,9 @@ pub struct Source {
 }
 
 impl Source {
-    /// Returns the source with the longest prefix that contains `address`. Members of earlier releases report an IPv6
-    /// address as its /64.
+    /// Returns the source with the longest prefix that contains `address`.
     pub fn of_address<'s>(sources: &'s [Self], address: &str) -> Option<&'s Self> {
-        let address: IpAddr = address.split('/').next()?.parse().ok()?;
+        let address: IpAddr = address.parse().ok()?;
         let matching = sources.iter().filter_map(|source| {
             let network: Cidr = source.cidr.parse().ok()?;
             network.contains(address).then_some((network.prefix(), source))

@@ -146,7 +146,7 @@ fn a_member_that_has_seen_no_guess_tells_the_stop_and_the_cluster_writes_one_eve
     assert_eq!(bind(first, WIKI, RIGHT), 0);
     guess(first, MAIL, 0..100);
     let stop = wait::until("the gossip", PATIENCE, || Some(explain(second)["stop"].take()).filter(Value::is_object));
-    assert_eq!((&stop["sources"][0]["source"], &stop["exceptAt"]), (&json!("127.20.4.17"), &Value::Null));
+    assert_eq!(stop["sources"][0]["source"], json!("127.20.4.17"));
     // A flush waits until the other member has all earlier facts, so that it knows that the stop was reported.
     run(first, &["flush", "nobody"]);
     assert_eq!([MAIL, WIKI].map(|source| bind(second, source, RIGHT)), [49, 0]);

@@ -15,9 +15,6 @@ pub struct StopReport {
     pub remaining_seconds: u64,
     /// The guesses that were counted in this prevented lock.
     pub guesses: u32,
-    /// Node names of the members that do not enforce all of this stop, because they run an earlier release.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub except_at: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,10 +32,4 @@ pub struct StoppedSource {
     /// How to find the client behind the source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
-}
-
-impl StopReport {
-    pub fn has_application(&self) -> bool {
-        self.sources.iter().any(|source| source.is_application)
-    }
 }

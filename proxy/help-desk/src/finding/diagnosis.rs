@@ -225,7 +225,7 @@ impl<'a> Diagnosis<'a> {
         if let Some(stop) = self.account.stop()
             && !self.is_refused_by_directory()
         {
-            return (stop.all_sources && stop.except_at.is_empty()).then_some(false);
+            return stop.all_sources.then_some(false);
         }
         match self.case {
             Case::Open(..) => Some(true),

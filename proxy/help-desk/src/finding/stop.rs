@@ -31,8 +31,7 @@ impl StopReport {
     }
 
     fn headline(&self, who: &str) -> String {
-        let cannot = if self.except_at.is_empty() { "cannot" } else { "may not be able to" };
-        format!("{} {cannot} log in {}", shortened(who), self.place())
+        format!("{} cannot log in {}", shortened(who), self.place())
     }
 }
 
@@ -94,14 +93,6 @@ impl Diagnosis<'_> {
              an unlock, or if a password change has no effect within a few seconds."
                 .to_owned(),
         );
-        if !stop.except_at.is_empty() {
-            let members = stop.except_at.join(", ");
-            let whom = if stop.has_application() { "named applications" } else { "any source" };
-            steps.push(format!(
-                "Update {members}: an earlier release does not block {whom}, so logins and guesses still get through \
-                 there."
-            ));
-        }
         steps
     }
 }

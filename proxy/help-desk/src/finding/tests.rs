@@ -374,7 +374,6 @@ fn a_stop_comes_first_and_what_holds_for_other_applications_follows() {
 
 #[test]
 fn nothing_beside_a_stop_says_that_the_owner_can_log_in() {
-    let beside_earlier_release = StopReport { except_at: vec!["corp-2".to_owned()], ..stop(&[]) };
     for (stop, can_log_in, words) in [
         (stop(&[]), Some(false), "Alice cannot log in to any application that uses bindproxy for 23 minutes"),
         (
@@ -382,7 +381,6 @@ fn nothing_beside_a_stop_says_that_the_owner_can_log_in() {
             None,
             "Alice cannot log in through a or the unix socket or c or 2 more for",
         ),
-        (beside_earlier_release, None, "Update corp-2: an earlier release does not block any source"),
     ] {
         // The second server shows a change that the first one lacks, and both count failures that came another way.
         let reports = vec![AccountReport { stop: Some(stop), ..counting(3) }, counting(3)];

@@ -72,7 +72,6 @@ impl Api {
 
         let described = |mut stop| {
             hints::describe_stop(&mut stop, &self.settings.load(), person.as_ref(), first);
-            stop.except_at = merge_explain::not_enforcing(&stop, &answers.views);
             stop
         };
         let report_of = |state: &AccountState, server: &str| {

@@ -72,7 +72,7 @@ mod tests {
             ("10.20.4.18", "uid=a';reboot;',dc=corp", (Some("Site"), hint("{login}"))),
             ("10.20.4.18", "uid=-fx,dc=corp", (Some("Site"), hint("{login}"))),
             ("10.20.4.18", "uid=..,dc=corp", (Some("Site"), hint("{login}"))),
-            ("2001:db8::/64", "CORP\\alice", (Some("VPN"), hint("alice"))),
+            ("2001:db8::7", "CORP\\alice", (Some("VPN"), hint("alice"))),
             ("192.0.2.1", "uid=alice", (None, None)),
             ("local", "uid=alice", (None, None)),
         ] {

@@ -9,7 +9,7 @@ use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::store as bind;
 use bindproxy_core::store::ShortHash;
 use bindproxy_core::time::Tick;
-use bindproxy_help_desk::api::{ExplainedEntry, Explanation, NodeEntry, NodeExplanation, StopReport};
+use bindproxy_help_desk::api::{ExplainedEntry, Explanation, NodeEntry, NodeExplanation};
 use serde::{Deserialize, Serialize};
 
 use super::Answers;
@@ -29,10 +29,9 @@ pub(super) struct View {
     /// Those with the longest remaining time first.
     entries: Vec<ViewEntry>,
     truncated: bool,
-    /// Releases up to 0.2.0 do not send it. They have no limit on guessing.
+    /// Always true, like the next field. Without them, a member of 0.9.0 says that this one does not enforce a block.
     #[serde(default)]
     can_stop_sources: bool,
-    /// Releases up to 0.4.0 do not send it. They stop only addresses.
     #[serde(default)]
     can_stop_applications: bool,
     /// Repeated logins are not gossiped, so the members differ. Releases up to 0.5.0 do not send it.
@@ -222,13 +221,6 @@ pub(super) fn is_known(views: &[(String, View)]) -> bool {
     views.iter().any(|(_, view)| !view.is_empty())
 }
 
-/// Returns the node names of the members whose release cannot enforce all of `stop`.
-pub(super) fn not_enforcing(stop: &StopReport, views: &[(String, View)]) -> Vec<String> {
-    let enforces =
-        |view: &View| if stop.has_application() { view.can_stop_applications } else { view.can_stop_sources };
-    views.iter().filter(|(_, view)| !enforces(view)).map(|(node, _)| node.clone()).collect()
-}
-
 fn explained_entry(entry: &ViewEntry) -> ExplainedEntry {
     ExplainedEntry {
         short_hash: entry.name.map(|short| ShortHash(short).to_string()),
@@ -332,11 +324,9 @@ mod tests {
     }
 
     #[test]
-    fn a_member_of_an_earlier_release_is_known_to_stop_nobody() {
-        let earlier = query::decoded(br#"{"knownGood":true,"inFlight":false,"entries":[],"truncated":false}"#).unwrap();
-        let present = query::decoded(&query::encoded(&View::of(None, Tick(0)))).unwrap();
-        let views = [("corp-0".to_owned(), present), ("corp-1".to_owned(), earlier)];
-        assert_eq!(not_enforcing(&StopReport::default(), &views), ["corp-1"]);
+    fn a_reply_says_that_the_member_enforces_blocks() {
+        let reply = serde_json::to_value(View::of(None, Tick(0))).unwrap();
+        assert!(reply["canStopSources"] == true && reply["canStopApplications"] == true, "{reply}");
     }
 
     #[test]

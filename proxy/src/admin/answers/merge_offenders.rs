@@ -93,18 +93,14 @@ struct Pair {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     application: Option<ApplicationId>,
     listener: String,
-    /// All failures. The name is that of earlier versions, which do not know the next two fields.
+    /// All failures, including the forwarded ones.
     suppressed: u64,
-    #[serde(default)]
     forwarded: u64,
-    /// Earlier versions send `passwords`, in another form.
-    #[serde(default, rename = "passwordBits")]
+    #[serde(rename = "passwordBits")]
     passwords: PasswordCounter,
-    /// Releases up to 0.2.0 do not send this and the next two fields. All their binds count as wrong passwords.
-    #[serde(default)]
     held_back: u64,
-    #[serde(default)]
     barred: u64,
+    /// `None` if it equals `passwords`.
     #[serde(default, rename = "wrongPasswordBits", skip_serializing_if = "Option::is_none")]
     wrong_passwords: Option<PasswordCounter>,
     overcount: u64,
@@ -438,32 +434,15 @@ mod tests {
     }
 
     #[test]
-    fn an_earlier_version_shows_short_hashes() {
-        let reply = br#"{"pairs":[{"key":"1a2b3c4d000000000000000000000000","source":"10.0.0.1","listener":"ldap",
-            "suppressed":3,"overcount":0,"firstSeenMillisecondsAgo":9,"lastSeenMillisecondsAgo":1}],
-            "unlisted":0,"truncated":false,"names":"c2VhbGVk"}"#;
-        let whole = whole(&[("earlier", query::decoded(reply).expect("a reply"))], &keys(1));
-        let shown = &whole.offenders[0];
-        assert_eq!((&*shown.name, &*shown.short_hash, shown.suppressed), ("~1a2b3c4d", "~1a2b3c4d", 3));
-    }
-
-    #[test]
-    fn binds_that_an_earlier_release_has_held_back_count_as_wrong_passwords() {
+    fn throttled_binds_at_another_member_do_not_count_as_wrong_passwords() {
         let (keys, mut sketch) = (keys(1), stats::Offenders::new(10));
         let key = keys.name_keys(b"alice").current;
         let device = Device { key, name: b"alice", source: source(1), listener: &Arc::from("ldap") };
         let held_back = Failed::HeldBack(PasswordCounter::one(&bindproxy_core::store::Digest([7; 16])));
         (0..3).for_each(|now| sketch.record(&device, held_back, || false, Tick(now)));
-        let told = |view: View| {
-            let shown = whole(&[("other", view)], &keys).offenders.remove(0);
-            (shown.suppressed, shown.held_back, shown.passwords, shown.only_held_back, shown.has_old_password())
-        };
-        assert_eq!(told(travelled(view(&sketch))), (3, 3, 1, true, false));
-        let mut reply = serde_json::to_value(view(&sketch)).unwrap();
-        for field in ["heldBack", "barred", "wrongPasswordBits"] {
-            reply["pairs"][0].as_object_mut().unwrap().remove(field).unwrap();
-        }
-        assert_eq!(told(serde_json::from_value(reply).unwrap()), (3, 0, 1, false, true));
+        let shown = whole(&[("other", travelled(view(&sketch)))], &keys).offenders.remove(0);
+        assert_eq!((shown.suppressed, shown.held_back, shown.passwords), (3, 3, 1));
+        assert!(shown.only_held_back && !shown.has_old_password());
     }
 
     #[test]

@@ -10,11 +10,8 @@ use bindproxy_help_desk::words::rfc3339;
 use serde::{Deserialize, Serialize};
 
 use super::packed_events::{PackedEvents, prefix};
-use super::query::{self, Hex};
+use super::query::Hex;
 use crate::gate::{Date, Extent, Gate};
-
-/// A release up to 0.4.0 that lists so many events may have left some out.
-const MAX_EVENTS_OF_EARLIER_RELEASES: usize = 2_800;
 
 type EventCounts = BTreeMap<(Day, Event), u64>;
 
@@ -25,18 +22,15 @@ pub(super) struct View {
     /// The start of the counts.
     since: Date,
     days: Vec<(Day, Counts)>,
-    /// The latest, each with its name and its time in seconds since 1970.
+    /// The latest, each with its name and its time in seconds since 1970. Empty in a reply, but members of 0.9.0 require
+    /// the field.
     events: Vec<(Event, Hex, u64)>,
-    /// Instead of `events`. Releases up to 0.4.0 do not send this and the next two fields.
-    #[serde(default)]
+    /// Instead of `events`, in a reply.
     packed_events: PackedEvents,
     /// Of all events, listed or not.
-    #[serde(default)]
-    event_counts: Option<Vec<(Day, Event, u64)>>,
-    #[serde(default)]
+    event_counts: Vec<(Day, Event, u64)>,
     may_have_missed_lockouts: bool,
-    /// Set by a member that hands its counts over, and counts lockouts together with the others. Releases up to 0.5.0 do
-    /// neither.
+    /// `None` without a cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) extent: Option<Extent>,
 }
@@ -50,21 +44,13 @@ impl View {
             extent: gate.cluster().map(|_| gate.extent_of_counts()),
             events: latest.into_iter().map(|RecordedEvent { event, name, at }| (event, Hex(name.0), at)).collect(),
             packed_events: PackedEvents::default(),
-            event_counts: Some(counts),
+            event_counts: counts,
             may_have_missed_lockouts: gate.may_have_missed_lockouts(first),
         }
     }
 
     pub(super) fn packed(self) -> Self {
         Self { packed_events: PackedEvents::of(&self.events), events: Vec::new(), ..self }
-    }
-
-    /// Drops the oldest events that do not fit into a reply to a member of an earlier release.
-    pub(super) fn bounded(mut self) -> Self {
-        self.event_counts = None;
-        self.events.reverse();
-        self.events.truncate(query::fitting(&self.events));
-        self
     }
 }
 
@@ -83,13 +69,9 @@ pub(super) struct Sums {
 
 impl Sums {
     /// Adds up the views, and counts an event that several members have recorded only once.
-    ///
-    /// Members that count lockouts together record each once. With releases up to 0.5.0, nothing tells which of the events
-    /// that are no longer listed are the same, and the cluster had at least as many as its busiest member.
     pub(super) fn of(views: impl IntoIterator<Item = View>, policy: Option<&LockoutPolicy>) -> Self {
         let (mut sums, mut days, mut listed) = (Self::default(), BTreeMap::<Day, Counts>::new(), Vec::new());
-        let mut of_members = BTreeMap::<(Day, Event), Vec<u64>>::new();
-        let mut joint = EventCounts::new();
+        let (mut totals, mut is_cluster) = (EventCounts::new(), false);
         for View { since, days: counted, events, packed_events, event_counts, may_have_missed_lockouts, extent } in
             views
         {
@@ -99,35 +81,23 @@ impl Sums {
                 sums.total.add(counts);
             }
             sums.at_least |= may_have_missed_lockouts;
-            sums.at_least |= event_counts.is_none() && events.len() >= MAX_EVENTS_OF_EARLIER_RELEASES;
-            let mut own = packed_events.unpack();
-            own.extend(events.into_iter().map(|(event, name, at)| (event, prefix(name), at)));
-            let counts = match event_counts {
-                Some(counts) => counts.into_iter().map(|(day, event, count)| ((day, event), count)).collect(),
-                None => count_by_day(&each_once(own.clone(), policy)),
-            };
-            for (key, count) in counts {
-                if extent.is_some() {
-                    let sum = joint.entry(key).or_default();
-                    *sum = sum.saturating_add(count);
-                } else {
-                    of_members.entry(key).or_default().push(count);
-                }
+            is_cluster |= extent.is_some();
+            for (day, event, count) in event_counts {
+                let total = totals.entry((day, event)).or_default();
+                *total = total.saturating_add(count);
             }
-            listed.extend(own);
+            listed.extend(packed_events.unpack());
+            listed.extend(events.into_iter().map(|(event, name, at)| (event, prefix(name), at)));
         }
         sums.by_day = days.into_iter().collect();
         let with_duplicates = count_by_day(&listed);
         sums.events = count_by_day(&each_once(listed, policy));
-        for (key, count) in joint {
-            let duplicates = with_duplicates.get(&key).unwrap_or(&0) - sums.events.get(&key).unwrap_or(&0);
-            of_members.entry(key).or_default().push(count.saturating_sub(duplicates));
-        }
-        for (key, counts) in of_members {
-            if counts.iter().copied().fold(0, u64::saturating_add) > with_duplicates.get(&key).copied().unwrap_or(0) {
-                sums.at_least |= counts.len() > 1;
-                let count = sums.events.entry(key).or_default();
-                *count = counts.into_iter().fold(*count, u64::max);
+        for (key, total) in totals {
+            let listed = with_duplicates.get(&key).copied().unwrap_or(0);
+            let duplicates = if is_cluster { listed - sums.events.get(&key).unwrap_or(&0) } else { 0 };
+            let total = total.saturating_sub(duplicates);
+            if total > listed {
+                sums.events.insert(key, total);
             }
         }
         sums
@@ -181,6 +151,7 @@ fn date(Day(day): Day) -> String {
 mod tests {
     use std::time::Duration;
 
+    use super::super::query;
     use super::*;
     use crate::gate::MAX_EVENTS;
 
@@ -218,24 +189,23 @@ mod tests {
     }
 
     #[test]
-    fn beyond_their_lists_one_member_is_exact_and_a_cluster_has_at_least_as_many_as_its_busiest() {
-        let sum = |counts: &[u64]| {
-            let member = |count: &u64| View {
+    fn a_single_proxy_is_exact_beyond_its_list() {
+        for count in [1, 480_000] {
+            let view = View {
                 events: vec![(Event::LockoutPrevented, ALICE, DAY)],
-                event_counts: Some(vec![(Day(1), Event::LockoutPrevented, *count)]),
+                event_counts: vec![(Day(1), Event::LockoutPrevented, count)],
                 ..View::default()
             };
-            let sums = Sums::of(counts.iter().map(member), None);
-            (sums.count(Event::LockoutPrevented), sums.at_least)
-        };
-        assert_eq!([sum(&[1, 1]), sum(&[480_000]), sum(&[70, 90])], [(1, false), (480_000, false), (90, true)]);
+            let sums = Sums::of([view], None);
+            assert_eq!((sums.count(Event::LockoutPrevented), sums.at_least), (count, false));
+        }
     }
 
     #[test]
     fn members_that_count_together_are_exact_beyond_their_lists() {
         let member = |count| View {
             events: vec![(Event::LockoutPrevented, ALICE, DAY)],
-            event_counts: Some(vec![(Day(1), Event::LockoutPrevented, count)]),
+            event_counts: vec![(Day(1), Event::LockoutPrevented, count)],
             extent: Some(Extent { began: crate::gate::Age(0), gap: None, members: 2 }),
             ..View::default()
         };
@@ -250,19 +220,11 @@ mod tests {
         let view = View {
             days: days.clone().map(|day| (day, counts)).collect(),
             events: (0..MAX_EVENTS as u64).map(|at| (Event::RightPassword, ALICE, at * 163)).collect(),
-            event_counts: Some(days.flat_map(|day| [(day, Event::LockoutPreventable, many); 4]).collect()),
+            event_counts: days.flat_map(|day| [(day, Event::LockoutPreventable, many); 4]).collect(),
             ..View::default()
         };
         let reply = view.packed();
         assert!(query::encoded(&reply).len() < query::LIST_BYTES);
         assert_eq!(reply.packed_events.unpack().len(), MAX_EVENTS);
-    }
-
-    #[test]
-    fn a_reply_is_bounded_and_keeps_the_latest() {
-        let events = (0..100_000).map(|at| (Event::RightPassword, ALICE, at)).collect();
-        let reply = View { events, ..View::default() }.bounded();
-        assert!(query::encoded(&reply).len() < query::LIST_BYTES + 200);
-        assert_eq!(reply.events.first().map(|(_, _, at)| *at), Some(99_999));
     }
 }

@@ -214,10 +214,7 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
         Query::Offenders { limit, wanted: None, within_seconds } => {
             query::encoded(&offenders::view(shared, limit, within_seconds).bounded())
         }
-        Query::Report { first, packed } => {
-            let view = merge_report::View::of(&shared.gate, first);
-            query::encoded(&if packed { view.packed() } else { view.bounded() })
-        }
+        Query::Report { first, packed: _ } => query::encoded(&merge_report::View::of(&shared.gate, first).packed()),
         Query::Sprays => sprays::reply(sprays::view(shared)),
         Query::SprayRefusal { names } => query::encoded(&sprays::refused_seconds_ago(shared, &names)),
         Query::FlushShort { short: text } => {

@@ -42,7 +42,7 @@ pub(super) enum Query {
     /// Return the counts from this day on.
     Report {
         first: Day,
-        /// Asks for the events in a shorter form, which releases up to 0.4.0 do not know.
+        /// Always true. Without it, a member of 0.9.0 replies with a truncated list of events.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         packed: bool,
     },
@@ -193,7 +193,7 @@ mod tests {
             (Query::ExplainShort { short: "~1a2b3c4d".to_owned() }, r#"{"kind":"explainShort","short":"~1a2b3c4d"}"#),
             (Query::Mode, r#"{"kind":"mode"}"#),
             (Query::Reach, r#"{"kind":"reach"}"#),
-            (Query::Report { first: Day(20_809), packed: false }, r#"{"kind":"report","first":20809}"#),
+            (Query::Report { first: Day(20_809), packed: true }, r#"{"kind":"report","first":20809,"packed":true}"#),
             (
                 Query::Offenders { limit: 1000, wanted: None, within_seconds: None },
                 r#"{"kind":"offenders","limit":1000}"#,

@@ -32,8 +32,6 @@ impl Api {
             Some(age) => age.date(asked_at),
             None => sums.since,
         };
-        // A member of an earlier release counts a lockout only if it has seen enough failures itself.
-        let has_earlier_release = gate.cluster().is_some() && extents.contains(&None);
 
         let mut devices = self.offenders_of_all(merge_offenders::MAX_PAIRS, Some(now.since(begin).as_secs())).await;
         // A member that is cut off has its share of the lockouts, and has not heard of the others' binds.
@@ -53,7 +51,7 @@ impl Api {
         Report {
             days,
             counted_since,
-            at_least: sums.at_least || has_earlier_release || lacks_member,
+            at_least: sums.at_least || lacks_member,
             total,
             by_day,
             shadow: self.compared_with_directory(&sums, is_shadow_younger.then_some(shadow_since)),

@@ -29,7 +29,6 @@ impl Api {
             until: rfc3339(i64::try_from(until.as_secs()).unwrap_or(i64::MAX)),
             remaining_seconds: remaining.as_secs().max(1),
             guesses,
-            except_at: Vec::new(),
         })
     }
 }
