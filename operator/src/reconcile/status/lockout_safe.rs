@@ -4,7 +4,7 @@
 //! operator adds what a pod cannot see: pods that do not share their cache, and sidecars whose cache does not last.
 
 use bindproxy_client::in_terms_of_spec;
-use bindproxy_status::{PodStatus, Safety, UnprotectedReason, UpstreamHealth};
+use bindproxy_status::{PodStatus, Safety, UnprotectedReason};
 
 use super::judgement::{Judgement, Status};
 use super::member::{self, State};
@@ -87,7 +87,7 @@ fn of_pods(situation: &Situation<'_>, peers: peers_connected::Reason) -> Judgeme
     if let Some(unknown) = situation.unknown_without_answers(Reason::NoPods, Reason::NotAnswered) {
         return unknown;
     }
-    let Some((place, safety)) = worst(situation, reported, Safety::severity) else {
+    let Some((place, safety)) = worst(situation, |upstream| upstream.lockout, Safety::severity) else {
         return Judgement::unknown(Reason::NotAsked, "no pod reports a lockout policy");
     };
     if let Safety::Safe { failures, max_failures, old_passwords: _ } = safety
@@ -138,14 +138,4 @@ fn of_isolated_pods(
     } else {
         Judgement::fails(Reason::Isolated, message)
     })
-}
-
-/// Pods up to 0.4.0 call the accounts unreadable before they have tried to read them.
-fn reported(upstream: &UpstreamHealth) -> Option<Safety> {
-    match upstream.lockout? {
-        Safety::Unprotected { gap: UnprotectedReason::Unreadable } if upstream.accounts.is_none() => {
-            Some(Safety::Pending)
-        }
-        safety => Some(safety),
-    }
 }

@@ -44,11 +44,9 @@ fn a_healthy_start_has_no_warning() {
     let running = |case: Case| case.with(|case| case.observation = Case::healthy().observation);
     let created = (0..3).fold(running(new), |case, pod| case.with_pod(pod, just_created));
     assert_eq!(warnings(&created), [""; 0]);
-    for (lockout, expected) in [
-        (Safety::Pending, "LockoutSafe=Unknown/Pending"),
-        (UNREADABLE, "LockoutSafe=Unknown/Pending"),
-        (Safety::Shadow, "LockoutSafe=False/Shadow"),
-    ] {
+    for (lockout, expected) in
+        [(Safety::Pending, "LockoutSafe=Unknown/Pending"), (Safety::Shadow, "LockoutSafe=False/Shadow")]
+    {
         let case = all_report(running(created.clone().reconciled()), |upstream| upstream.lockout = Some(lockout));
         check("not read yet", &case, expected);
         assert_eq!(warnings(&case), [""; 0], "{lockout:?}");
