@@ -233,10 +233,7 @@ fn the_systemd_unit_allows_what_the_manual_configures() {
     }
     assert!(has("Restart=always") && has("RestartPreventExitStatus=2") && !has("ProcSubset=pid"));
     for (_, command) in unit.lines().filter(|line| line.starts_with("Exec")).filter_map(|line| line.split_once('=')) {
-        assert!(
-            command.starts_with("/usr/bin/bindproxy ") || command.starts_with("/bin/sh "),
-            "may be missing: {command}"
-        );
+        assert!(command.starts_with("/usr/bin/bindproxy "), "may be missing: {command}");
     }
 }
 
