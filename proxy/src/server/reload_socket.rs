@@ -23,7 +23,6 @@ pub(crate) const VARIABLE: &str = "BINDPROXY_RELOAD_SOCKET";
 const MAX_REQUEST_BYTES: u64 = 1_024;
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 const PAUSE_AFTER_FAULT: Duration = Duration::from_secs(1);
-const MAX_ANCESTORS: usize = 32;
 
 pub(crate) fn path() -> Option<PathBuf> {
     environment::value(VARIABLE).map(PathBuf::from)
@@ -74,7 +73,6 @@ async fn answer(mut stream: UnixStream, reloader: Arc<dyn Reload>) -> io::Result
 pub(crate) fn ask(path: &Path, request: ReloadRequest) -> io::Result<ReloadReport> {
     let exchange = async {
         let mut stream = UnixStream::connect(path).await?;
-        reject_other_proxy(&stream)?;
         stream.write_all(&serde_json::to_vec(&request)?).await?;
         stream.shutdown().await?;
         let mut report = Vec::new();
@@ -83,29 +81,4 @@ pub(crate) fn ask(path: &Path, request: ReloadRequest) -> io::Result<ReloadRepor
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async { tokio::time::timeout(EXCHANGE_TIMEOUT, exchange).await? })
-}
-
-/// Two copies of the unit of 0.7.0 name the same socket. Without this check, `systemctl reload` of one would reload the
-/// other and report success.
-fn reject_other_proxy(stream: &UnixStream) -> io::Result<()> {
-    let expected: Option<i32> = environment::value("MAINPID").and_then(|pid| pid.to_str()?.parse().ok());
-    match (expected, stream.peer_cred()?.pid()) {
-        (Some(expected), Some(found)) if !is_or_descends_from(found, expected) => Err(io::Error::other(format!(
-            "the socket belongs to process {found}, not to this service's process {expected}; give each unit a \
-             RuntimeDirectory and a socket of its own"
-        ))),
-        _ => Ok(()),
-    }
-}
-
-/// The unit's main process may be a wrapper that runs the proxy as a child. `ProtectProc=invisible` does not hide these
-/// processes, because `ExecReload` runs with the same user and capabilities.
-fn is_or_descends_from(process: i32, ancestor: i32) -> bool {
-    std::iter::successors(Some(process), |child| parent_of(*child)).take(MAX_ANCESTORS).any(|found| found == ancestor)
-}
-
-fn parent_of(process: i32) -> Option<i32> {
-    // The file includes the name of the process, which may not be UTF-8.
-    let status = fs::read(format!("/proc/{process}/status")).ok()?;
-    String::from_utf8_lossy(&status).lines().find_map(|line| line.strip_prefix("PPid:"))?.trim().parse().ok()
 }

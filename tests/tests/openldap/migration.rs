@@ -387,15 +387,15 @@ fn a_proxy_leaves_the_reload_socket_of_another_alone() {
     let files = Scratch::new("socket");
     let socket = files.join("reload.sock");
     let configuration = in_front_of(&Slapd::shared().endpoint()).variable("BINDPROXY_RELOAD_SOCKET", &socket);
-    let first = configuration.start();
+    let _first = configuration.start();
     wait::until_true("the socket", PATIENCE, || socket.exists());
     let second = configuration.start();
     wait::until_true("the warning", PATIENCE, || second.log().contains("another proxy serves it"));
-    for (proxy, succeeds) in [(&first, true), (&second, false)] {
-        let mut reload = std::process::Command::new(bindproxy_tests::proxy::binary());
-        reload.arg("reload").env("BINDPROXY_RELOAD_SOCKET", &socket).env("MAINPID", proxy.process().id().to_string());
-        assert_eq!(bindproxy_tests::process::outcome(&mut reload).0.success(), succeeds);
-    }
+    drop(second);
+    let mut reload = std::process::Command::new(bindproxy_tests::proxy::binary());
+    let (status, output) =
+        bindproxy_tests::process::outcome(reload.arg("reload").env("BINDPROXY_RELOAD_SOCKET", &socket));
+    assert!(status.success(), "{output}");
 }
 
 #[test]

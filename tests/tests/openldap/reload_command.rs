@@ -7,7 +7,6 @@ use bindproxy_tests::cluster::Cluster;
 use bindproxy_tests::proxy::{Configuration, Proxy, binary};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Slapd;
-use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{process, scrape};
 
 /// Returns the exit status and the output of a command that gets the proxy's file.
@@ -75,33 +74,5 @@ fn expired_certificates_are_told_and_change_no_exit_status() {
             assert!(output.contains(&format!("{certificate} expired at 2021-01-01T00:00:00Z")), "{output}");
         }
         assert_eq!(status, 0);
-    }
-}
-
-#[test]
-fn the_main_process_of_the_unit_may_be_a_wrapper_but_not_that_of_another_proxy() {
-    let files = Scratch::new("wrapper");
-    let text = format!(
-        "listeners: [{{name: ldap, address: '127.0.0.1:0'}}]\nadmin: {{address: '127.0.0.1:0'}}\n\
-         upstreams: [{{name: a, host: 127.0.0.1, port: {}}}]",
-        Slapd::shared().endpoint().socket_address().port()
-    );
-    let file = files.write("bindproxy.yaml", text);
-    let [own, other] = ["own", "other"].map(|name| {
-        let socket = files.join(name);
-        // Two nested shells. The command after the proxy keeps them from using `exec`.
-        let mut shell = Command::new("sh");
-        shell.args(["-c", r#"("$0" run --config "$1"; true); true"#]).arg(binary()).arg(&file);
-        shell.env("BINDPROXY_RELOAD_SOCKET", &socket);
-        let wrapper = process::Process::start(name, &mut shell, &socket.with_extension("log"));
-        wait::until_true("the socket", PATIENCE, || socket.exists());
-        wrapper
-    });
-    for (wrapper, is_rejected) in [(&own, false), (&other, true)] {
-        let mut reload = Command::new(binary());
-        reload.arg("reload").env("BINDPROXY_RELOAD_SOCKET", files.join("own")).env("MAINPID", wrapper.id().to_string());
-        let (status, output) = process::outcome(&mut reload);
-        assert_eq!(status.success(), !is_rejected, "{output}");
-        assert_eq!(output.contains("the socket belongs to process"), is_rejected, "{output}");
     }
 }
