@@ -102,8 +102,6 @@ enum Manner {
     Same,
     /// Answers with fields that this version does not know, wherever there can be any.
     Later,
-    /// Answers as release a7f345f does, which sends its busiest devices whichever were asked for.
-    Unselective,
     /// Is of a version that knows no kind of query yet.
     Earlier,
     /// Does not answer.
@@ -133,11 +131,6 @@ impl Peers for Others {
                 let answer = |query: &Vec<u8>| match manner {
                     Manner::Earlier => br#"{"error":"unknown query"}"#.to_vec(),
                     Manner::Later => with_more(&answer_member(&member.shared, &with_more(query))),
-                    Manner::Unselective => {
-                        let mut query: Value = serde_json::from_slice(query).expect("JSON");
-                        query.as_object_mut().expect("an object").remove("wanted");
-                        answer_member(&member.shared, query.to_string().as_bytes())
-                    }
                     Manner::Same | Manner::Gone => answer_member(&member.shared, query),
                 };
                 if *manner == Manner::Gone {
@@ -314,7 +307,6 @@ fn explain_claims_that_no_failure_passed_only_if_every_member_sent_its_record() 
     let path = format!("/api/v1/explain?name={ENCODED_ALICE}");
     for (manner, step) in [
         (Manner::Same, "no failed login for this name came through bindproxy in the last"),
-        (Manner::Unselective, "but the data from corp-1 is missing"),
         (Manner::Gone, "but the data from corp-1 is missing"),
     ] {
         let cluster = Cluster::new(&[("corp-1", manner)]);

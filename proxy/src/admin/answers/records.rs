@@ -78,8 +78,6 @@ impl Api {
 
 /// The members' answers to one query.
 pub(super) struct Found {
-    /// May include devices that were not asked for: a member of an earlier release ignores the filter in the query, and
-    /// sends its busiest devices.
     pub(super) devices: Vec<Offender>,
     pub(super) coverage: Coverage,
     pub(super) have_all_answered: bool,
