@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds a release again on this machine, and compares the files with the published checksums.
-# Run it in Debian 12 on the release's tag: git checkout v0.2.0 && make verify-release
+# Run it in Debian 12 on the release's tag: git checkout v0.9.0 && make verify-release
 #
 #   CHECKSUMS=FILE   compares with this file and not with that of the release
 set -euo pipefail

@@ -56,7 +56,7 @@ impl Readiness {
         self.is_worse_than_others = true;
     }
 
-    /// Takes the answer of each other member: `None` if it is silent, or of a release that does not know the question.
+    /// Takes the answer of each other member: `None` if it is silent, or if its reply cannot be read.
     pub fn note_members(&mut self, others: &[Option<Reach>]) {
         if self.reach != Reach::Never {
             return;

@@ -87,7 +87,7 @@ pub enum Form {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// Ends with a line feed. An earlier version of the proxy answers in JSON, whatever the form.
+    /// Ends with a line feed.
     pub text: String,
     /// False if a member did not flush, several people match, or a server cannot be reached.
     pub is_good: bool,
@@ -108,7 +108,7 @@ pub enum AskError {
     NoToken(String),
     #[error("refuses: {0}")]
     Refused(String),
-    /// An earlier version.
+    /// The proxy does not know the route.
     #[error("is too old for this command: update it")]
     TooOld,
 }

@@ -31,9 +31,9 @@ pub(super) enum Request {
     HandedOver(NodeId),
     /// Asks whether the member searches for locked accounts.
     WatchesLocks,
-    /// Asks for how long the member has been in shadow mode. Releases up to 0.6.0 do not know it.
+    /// Asks for how long the member has been in shadow mode.
     ShadowAge,
-    /// Passes on the runs that are known to have handed over. Releases up to 0.8.0 do not know this and the next request.
+    /// Passes on the runs that are known to have handed over.
     HandedOverRuns(Vec<NodeId>),
     /// Asks which of these runs have handed over.
     WhichHandedOver(Vec<NodeId>),

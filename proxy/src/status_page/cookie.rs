@@ -36,7 +36,7 @@ pub struct LoginCookie {
     /// In seconds since 1970.
     pub ends: u64,
     /// Stands for the account and the last change of its password, as the directory showed them at the sign-in. `None` if
-    /// it showed neither, and in a cookie from a member of 0.2.0 or earlier.
+    /// it showed neither.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password_version: Option<u64>,
     /// Random. Without it, a sign-in in the same second as an earlier one would get the cookie that was signed out.

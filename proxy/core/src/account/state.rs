@@ -198,9 +198,8 @@ impl ExpiredPassword {
     /// Returns the version under which a refusal for this expiry is stored. It changes with the password, with the date of
     /// the expiry and with the grace limit, each of which may let the refused password in.
     ///
-    /// The account's own version must not change with them. Members of 0.5.0 would compute another one, and each read at
-    /// the other release would pass for a new password, which gives a guesser a new allowance. This one they do not know
-    /// either, so they forward the password, and never refuse it after the expiry was lifted.
+    /// The account's own version must not change with them. It is stored and shared, and another one would pass for a new
+    /// password, which gives an attacker a new allowance.
     pub(super) fn version(self, password: PasswordVersion) -> PasswordVersion {
         let limit = self.grace_limit.map_or(-1, i64::from);
         let mut hasher = blake3::Hasher::new();

@@ -30,7 +30,7 @@ impl Day {
 pub struct Counts {
     /// Refused here.
     pub refused: u64,
-    /// The part of `refused` that was held back. Releases up to 0.2.0 do not send it.
+    /// The part of `refused` that was held back.
     pub held_back: u64,
     /// Refused by the directory.
     pub forwarded: u64,

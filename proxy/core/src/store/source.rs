@@ -60,7 +60,6 @@ impl Source {
     }
 
     /// Returns the address under which guesses are counted: the one that stands for the application, or else the client's.
-    /// Releases up to 0.4.0 know no applications, but derive the same tag from it.
     pub(crate) fn counted_address(self) -> Option<IpAddr> {
         match self.application {
             Some(application) => Some(IpAddr::V6(application.address())),

@@ -272,7 +272,7 @@ pub enum Unresolved {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ExplainedEntry {
-    /// The name that came with the password, as it appears in the log. Missing from members of earlier versions.
+    /// The name that came with the password, as it appears in the log.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub short_hash: Option<String>,
     /// Time since the failure was learned.
@@ -283,7 +283,7 @@ pub struct ExplainedEntry {
     pub failures: u32,
     /// Times that the entry was used for an answer, summed over all members.
     pub hits: u64,
-    /// Time since the password last came to any member. Missing if one of 0.4.0 or earlier has answered from the entry.
+    /// Time since the password last came to any member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_try_seconds_ago: Option<u64>,
     /// Finds the devices that send this password. It never leaves the cluster.

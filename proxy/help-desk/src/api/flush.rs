@@ -33,7 +33,7 @@ pub struct FlushReport {
     /// A message for the user if neither an account nor a cached failure has exactly this name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_match: Option<String>,
-    /// Missing if the configuration blocks no source, and in the responses of releases up to 0.8.0.
+    /// Missing if the configuration blocks no source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocks: Option<FlushedBlocks>,
 }

@@ -33,8 +33,7 @@ pub struct Offender {
     pub listener: String,
     /// Failed binds that did not reach the directory, summed over all members that answered.
     pub suppressed: u64,
-    /// The part of `suppressed` whose password the directory had not refused, so that it may be right. Members of 0.2.0 and
-    /// earlier do not count it.
+    /// The part of `suppressed` whose password the directory had not refused, so that it may be right.
     #[serde(default)]
     pub held_back: u64,
     /// Binds that were rejected because the source was blocked. They are not part of `suppressed`.
@@ -52,7 +51,7 @@ pub struct Offender {
     /// The part of `forwarded` that was certainly sent after the account was locked. Only the sentences use it.
     #[serde(skip)]
     pub uncounted: u64,
-    /// The approximate number of different passwords. 0 if all members that answered have an earlier version.
+    /// The approximate number of different passwords. 0 if it is not known.
     #[serde(default)]
     pub passwords: u32,
     /// The part of `passwords` that the directory has not found wrong.
@@ -210,7 +209,7 @@ impl Offender {
         // A bind at a locked account may have the correct password, unless the only password has been found incorrect.
         let unchecked = if self.passwords == 1 && self.unchecked_passwords == 0 { 0 } else { self.barred };
         let wrong_binds = self.certain_failures().saturating_sub(self.held_back).saturating_sub(unchecked);
-        // Members of the first releases tell no passwords at all.
+        // If the number of passwords is not known, assume one incorrect password.
         let has_wrong_password = self.wrong_passwords() > 0 || self.passwords == 0;
         if has_wrong_password { wrong_binds.saturating_sub(self.wrong_passwords().max(1).into()) } else { 0 }
     }

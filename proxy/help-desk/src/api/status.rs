@@ -44,7 +44,7 @@ pub struct StatusReport {
     /// Observations that may be harmless, such as a login without a visible entry.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// Whether an old password can lock an account, at the worst server. Absent up to 0.8.0.
+    /// Whether an old password can lock an account, at the worst server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lockout: Option<bindproxy_status::Safety>,
     /// Binds since the process started.
@@ -64,7 +64,7 @@ pub struct CacheReport {
     pub capacity: u64,
     /// Names for which the store has more than failures, such as their last right password.
     pub names: u64,
-    /// Absent without `directory`, and up to the release 0.4.0.
+    /// Absent without `directory`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub account_records: Option<AccountRecords>,
 }

@@ -27,7 +27,7 @@ pub(super) struct Blocked {
     stopped: u64,
     #[serde(default)]
     uncounted: u64,
-    /// By the cluster's time. Releases up to 0.6.0 do not send it.
+    /// By the cluster's time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) right_password_at: Option<Tick>,
 }

@@ -290,8 +290,8 @@ impl Api {
         judges.max_by_key(AccountView::spent).as_ref().map(Protection::of)
     }
 
-    /// Collects the keys of an account's names: those under the present hashing key first, because members with an
-    /// earlier version read only a few.
+    /// Collects the keys of an account's names: those under the present hashing key first, because only
+    /// [`MAX_KEYS`] are looked up.
     fn sought(&self, names: &[String], id: Option<AccountId>) -> Sought {
         let gate = &self.shared.gate;
         let keys: Vec<NameKeys> = names.iter().map(|name| gate.cache().hasher().name_keys(name.as_bytes())).collect();

@@ -34,10 +34,10 @@ pub(super) struct View {
     can_stop_sources: bool,
     #[serde(default)]
     can_stop_applications: bool,
-    /// Repeated logins are not gossiped, so the members differ. Releases up to 0.5.0 do not send it.
+    /// Repeated logins are not gossiped, so the members differ.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last_login_milliseconds_ago: Option<u64>,
-    /// The same by the cluster's time, to be compared with a refusal at another member. Releases up to 0.6.0 do not send it.
+    /// The same by the cluster's time, to be compared with a refusal at another member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last_login_at: Option<Tick>,
 }
@@ -48,19 +48,17 @@ pub(super) struct View {
 struct ViewEntry {
     /// The keyed hash of name and password, which identifies the same failure at all members.
     digest: Hex,
-    /// The short hash of the name. Earlier versions do not send it.
+    /// The short hash of the name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     name: Option<u32>,
     age_milliseconds: u64,
     remaining_milliseconds: u64,
-    /// Releases up to 0.2.0 do not send this and the next field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     sent_milliseconds_ago: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     password_version: Option<u64>,
     level: u8,
     hits: u64,
-    /// Releases up to 0.4.0 do not send it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last_hit_milliseconds_ago: Option<u64>,
     code: u32,

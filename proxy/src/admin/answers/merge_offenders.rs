@@ -34,19 +34,18 @@ pub(super) struct View {
     pairs: Vec<Pair>,
     unlisted: u64,
     truncated: bool,
-    /// Set if `pairs` has all that were wanted. Earlier versions do not send this and the next field.
+    /// Set if `pairs` has all that were wanted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) complete: Option<Complete>,
     /// The wanted accounts, with the short hash of each name under which a client has tried them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) aliases: Vec<(Hex, u32)>,
-    /// Releases up to 0.5.0 do not send this and the next field.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) blocked: Vec<Blocked>,
     /// The most failures of a pair that was left out, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) most_left_out: Option<u64>,
-    /// The last time at which a member has gone with its devices. Releases up to 0.6.0 do not send it.
+    /// The last time at which a member has gone with its devices.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) gap: Option<Age>,
     /// The start of the earliest member whose devices this one has. Releases up to 0.9.0 do not send this and the next
@@ -66,7 +65,7 @@ pub(super) struct Complete {
     pub(super) for_milliseconds: u64,
     /// True if a SASL login has failed.
     pub(super) has_nameless: bool,
-    /// With what the member has inherited. Releases up to 0.5.0 do not send it.
+    /// With what the member has inherited.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) extent: Option<Extent>,
 }
@@ -89,7 +88,6 @@ struct Pair {
     /// Cut to [`MAX_NAME`] octets, with U+FFFD for octets that are not UTF-8. `None` while the name is hidden.
     name: Option<String>,
     source: String,
-    /// Releases up to 0.4.0 do not send it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     application: Option<ApplicationId>,
     listener: String,

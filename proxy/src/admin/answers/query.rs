@@ -35,7 +35,7 @@ pub(super) enum Query {
         limit: usize,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         wanted: Option<Wanted>,
-        /// Leaves out the devices that were silent for longer. Releases up to 0.4.0 ignore it.
+        /// Leaves out the devices that were silent for longer.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         within_seconds: Option<u64>,
     },
@@ -54,11 +54,11 @@ pub(super) enum Query {
     FlushShort { short: String },
     /// Tell which listeners are in shadow mode.
     Mode,
-    /// Tell whether a directory server is reached. Releases up to 0.5.0 do not know it.
+    /// Tell whether a directory server is reached.
     Reach,
-    /// List the names of the accounts that are stopped under this limit. Releases up to 0.5.0 do not know it.
+    /// List the names of the accounts that are stopped under this limit.
     Stopped { extra_guesses: u32 },
-    /// Tell how many milliseconds ago a health check last succeeded. Releases up to 0.7.0 do not know it.
+    /// Tell how many milliseconds ago a health check last succeeded.
     LastCheck,
     /// Follow this bypass and these changes of the members, and tell about yourself.
     Profile { bypass: BypassOrder, members: KnownMembers },

@@ -1,7 +1,7 @@
 //! Members whose messages this one cannot read. Pure.
 //!
-//! Their greeting is refused for a while. A member of an earlier release dials again at once after a connection that was
-//! closed, but waits after a refusal.
+//! Their greeting is refused for a while. A member may dial again at once after a connection that was
+//! closed, but it waits after a refusal.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -55,8 +55,8 @@ pub struct Extent {
 }
 
 impl Extent {
-    /// Returns for how long the members' answers are whole together. `None` if one is missing, or of a release that
-    /// inherits nothing: then only the time counts for which each has run.
+    /// Returns for how long the members' answers are whole together. `None` if one is missing, or has no
+    /// extent: then only the time counts for which each has run.
     pub fn of_all(extents: &[Option<Self>]) -> Option<Age> {
         let mut began = Age(0);
         let mut latest_gap = Age::FOR_EVER;

@@ -31,7 +31,7 @@ pub struct SavedCounts {
     since: Date,
     /// `None` while the proxy runs, so that a crash shows as a gap.
     stopped_at: Option<Date>,
-    /// The time of the write if no listener was in shadow mode. Releases up to 0.6.0 do not write it.
+    /// The time of the write if no listener was in shadow mode. State files of builds up to 0.6.0 lack it.
     #[serde(default)]
     shadow_since: Date,
     /// Releases up to 0.9.0 do not write this and the next two fields.

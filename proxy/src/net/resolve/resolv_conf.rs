@@ -12,8 +12,8 @@ pub(super) struct ResolvConf {
     /// At least one.
     pub(super) servers: Vec<IpAddr>,
     search: Vec<String>,
-    /// From `domain` or the host's name. The C library forgets it for a `search` line. Releases up to a7f345f did not, so
-    /// it is tried last.
+    /// From `domain` or the host's name. The C library forgets it for a `search` line. A site may depend on it
+    /// without knowing, so it is tried last.
     own_domain: Option<String>,
     /// A name with at least this many dots is tried as it is written before the search domains.
     ndots: usize,

@@ -28,10 +28,10 @@ const CONTEXT: &str = "bindproxy 2026 failed-bind cache: state file";
 const FACTS: [u8; 2] = [0x03, 0];
 /// Kind and flags of the frame with the sample. Releases that do not know the kind skip it.
 const SAMPLE: [u8; 2] = [0xFF, 0];
-/// Kind and flags of the frame with the host's time, and a byte that is 1 in the file of a member. The releases up to 0.2.0
-/// skip it. They wrote files only without a cluster, where the time of the facts is the host's.
+/// Kind and flags of the frame with the host's time, and a byte that is 1 in the file of a member. Files of builds up to
+/// 0.2.0 lack it. They were written only without a cluster, where the time of the facts is the host's.
 const HOST_CLOCK: [u8; 2] = [0xFE, 0];
-/// Kind and flags of the frame with the counts by day, as JSON. The releases up to 0.5.0 skip it.
+/// Kind and flags of the frame with the counts by day, as JSON. Files of builds up to 0.5.0 lack it.
 const COUNTS: [u8; 2] = [0xFD, 0];
 /// Kind and flags of the empty frame in a file without secrets, whose failures were all repeated by a device.
 const WITHOUT_SECRETS: [u8; 2] = [0xFC, 0];

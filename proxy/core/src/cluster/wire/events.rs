@@ -14,9 +14,8 @@
 //! guessing source: 26 IPv6 address 16 | 46 is a Unix socket 1 | 47 was stopped 1 | 56 guesses 1
 //! ```
 //!
-//! A guessing application has `ff00:0:HASH::` as its address. A member of 0.4.0 keeps that and passes it on, but stops
-//! no client for it. With the client's address there, it would send back a stop of that address, which all applications
-//! behind a mesh share. So the client is in bytes that 0.4.0 drops, and is `::` after passing through such a member:
+//! A guessing application has `ff00:0:HASH::` as its address. Its client's address is in the following bytes, and may be
+//! `::` in stored data:
 //!
 //! ```text
 //! 42 is a Unix socket 1 | 48 first half of the IPv6 address 8 | 57 second half 8

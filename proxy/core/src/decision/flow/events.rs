@@ -124,7 +124,7 @@ impl<D: Driver> FlowContext<'_, D> {
         }
         let mut password = self.cache.hasher().password_tags(record_key, self.secret());
         // The failure counts, but the password may be right. Recorded as its own, it would make Alice's password stale, and
-        // that could be held back after her expiry was lifted. Members of 0.5.0 would even refuse it for a day.
+        // that could be held back after her expiry was lifted.
         if answered.is_for_expiry && class.is_wrong() {
             password = password.unrecognizable();
         }

@@ -16,7 +16,7 @@ use crate::time::Tick;
 /// A failure in the negative cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CachedAttempt {
-    /// `None` for a failure of a member whose release does not tell it.
+    /// `None` if the member's reply lacks it.
     pub sent_at: Option<Tick>,
     pub password_version: Option<PasswordVersion>,
     /// False if its TTL is over.

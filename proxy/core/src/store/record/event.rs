@@ -65,7 +65,7 @@ pub enum EventKind {
     },
     /// The password was changed, although the entry goes on showing this same version.
     ChangedUnseen(PasswordVersion),
-    /// A flush. The releases up to 0.3.0 also record it for a write through a member.
+    /// A flush. In state files of builds up to 0.3.0, it may also stand for a write through a member.
     FailuresForgotten,
     /// A read showed this version for the first time, so the good passwords may be outdated.
     Changed(PasswordVersion),
@@ -140,8 +140,9 @@ impl ServerTag {
 /// The tags by which failures name the server that has answered a read.
 ///
 /// Several domain controllers may stand behind one configured name, so a failure gets the name that the controller gives
-/// itself. The release d4ffb41 wrote the configured name instead, and so does a proxy without `softLockout`. If those
-/// failures looked like another controller's, they would go on counting after the owner's login has reset the counter.
+/// itself. State files of the build d4ffb41 have the configured name instead, and a proxy without `softLockout` writes it
+/// too. If those failures looked like another controller's, they would go on counting after the owner's login has reset the
+/// counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ServerTags {
     /// The tag for new failures.

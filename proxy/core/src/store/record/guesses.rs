@@ -48,9 +48,9 @@ pub struct GuessingSource {
     pub was_stopped: bool,
 }
 
-/// Of two events with the same time, a record keeps the greater one. A member of 0.4.0 does not see which pod of an
-/// application has guessed, so the pod's address comes last: otherwise the two releases could keep different counts, and
-/// send them to each other for ever. The copy that such a member passes on has `::`, and must not replace the original.
+/// Of two events with the same time, a record keeps the greater one. The order is part of the protocol: members with
+/// different orders could keep different counts, and send them to each other for ever. A stored copy may have `::` for
+/// the pod's address, and must not replace the original.
 impl Ord for GuessingSource {
     fn cmp(&self, other: &Self) -> Ordering {
         let key = |&Self { source, guesses, was_stopped }: &Self| {
