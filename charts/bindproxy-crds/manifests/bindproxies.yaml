@@ -69,15 +69,15 @@ spec:
                   properties:
                     hint:
                       description: |-
-                        Instructions for identifying the user's device in this application. `{login}` is replaced with the user's login
-                        name.
+                        Instructions for identifying the user's device in this application, such as `grep {login} /var/log/webmail.log`.
+                        `{login}` is replaced with the user's login name.
                       maxLength: 1024
                       minLength: 1
                       type: string
                     listeners:
-                      description: >-
-                        The names of the application's listeners. A listener cannot have `relay` set or
-                        belong to another application.
+                      description: |-
+                        The names of the application's listeners; at least one is required. A listener cannot have `relay` set or belong
+                        to another application.
                       items:
                         maxLength: 15
                         minLength: 1
@@ -87,7 +87,9 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     name:
-                      description: The display name of the application, such as `Webmail`.
+                      description: |-
+                        The display name of the application, such as `Webmail`. It must be unique among applications and identical on
+                        all cluster members.
                       maxLength: 256
                       minLength: 1
                       type: string
@@ -635,12 +637,14 @@ spec:
                   Systems that verify passwords without going through the proxy. The status page and `kubectl bindproxy` list them
                   when the directory has counted failures that the pods did not see. Requires `directory`.
                 items:
-                  description: A system that verifies passwords without going through the proxy.
+                  description: |-
+                    A system that verifies passwords without going through the proxy. `explain` refers the help desk to it when the
+                    directory has counted failures that the proxy did not see.
                   properties:
                     hint:
-                      description: >-
-                        Instructions for finding failed logins in this system. `{login}` is replaced
-                        with the user's login name.
+                      description: |-
+                        Instructions for finding failed logins in this system, such as `grep {login} /var/log/freeradius/radius.log`.
+                        `{login}` is replaced with the user's login name.
                       maxLength: 1024
                       minLength: 1
                       type: string
@@ -2214,7 +2218,7 @@ spec:
                     type: integer
                   maxBytes:
                     default: 67108864
-                    description: The maximum memory that each pod uses for cached results, in bytes.
+                    description: The maximum memory that each proxy uses for cached results, in bytes.
                     format: int32
                     maximum: 1073741824
                     minimum: 65536
@@ -2303,10 +2307,11 @@ spec:
                     type: array
                   sealedClients:
                     default: MayWrite
-                    description: |-
-                      What the pods assume about clients that use a SASL security layer, whose requests they cannot read. With
-                      `MayWrite`, no search is served from the cache while such a client is active. With `OnlyRead`, cached results
-                      reflect such a client's writes only after their TTL expires.
+                    description: >-
+                      What the pods assume about clients that use a SASL security layer, whose
+                      requests they cannot read. With `MayWrite`, no search is served from the cache while
+                      such a client is active. With `OnlyRead`, cached results reflect such a client's
+                      writes only after their TTL expires.
                     enum:
                     - MayWrite
                     - OnlyRead
@@ -2314,8 +2319,8 @@ spec:
                   share:
                     default: true
                     description: >-
-                      Shares results of up to 16 KiB with the other pods, if there are no more than
-                      five pods.
+                      Shares results of up to 16 KiB with the other cluster members, if there are no
+                      more than five members.
                     type: boolean
                 required:
                 - rules
@@ -2562,10 +2567,11 @@ spec:
                     minimum: 1
                     type: integer
                   unresolvedNames:
-                    description: |-
-                      How the proxy handles a bind name for which it finds no account. `Limit` (the default) gives the name the same
-                      failure budget as an account. `Refuse` rejects its binds without forwarding them, unless the proxy has seen a
-                      successful login with that name.
+                    description: >-
+                      How the proxy handles a bind name for which it finds no account. `Limit` (the
+                      default) gives the name the same failure budget as an account. `Refuse` rejects
+                      its binds without forwarding them, unless the proxy has seen a successful login
+                      with that name.
                     enum:
                     - Limit
                     - Refuse
@@ -2577,8 +2583,8 @@ spec:
                   bindproxy`.
                 items:
                   description: |-
-                    A display name for the addresses of a server or network. The pods see the address of the application, such as a mail
-                    server, rather than the address of the user's device.
+                    A display name for the addresses of a server or network. LDAP does not carry the address of the user's device, so
+                    the proxy sees the address of the application, such as a mail server or VPN.
                   properties:
                     cidr:
                       description: >-
@@ -2589,8 +2595,8 @@ spec:
                       type: string
                     hint:
                       description: |-
-                        Instructions for identifying the user's device behind this source. `{login}` is replaced with the user's login
-                        name.
+                        Instructions for identifying the user's device behind this source, such as
+                        `grep '{login}.*rip=' /var/log/dovecot.log`. `{login}` is replaced with the user's login name.
                       maxLength: 1024
                       minLength: 1
                       type: string
@@ -2615,9 +2621,10 @@ spec:
                 properties:
                   mode:
                     default: Report
-                    description: |-
-                      How the proxy handles a bind with a sprayed password. `Report` processes the bind normally. `Refuse` rejects it
-                      as if the password were incorrect, unless the proxy has seen a successful login for that name or its account.
+                    description: >-
+                      How the proxy handles a bind with a sprayed password. `Report` processes the
+                      bind normally. `Refuse` rejects it as if the password were incorrect, unless the
+                      proxy has seen a successful login for that name or its account.
                     enum:
                     - Report
                     - Refuse
@@ -2905,9 +2912,9 @@ spec:
                         `host`.
                       properties:
                         addresses:
-                          description: |-
-                            A fully qualified DNS name with one address record per server, such as `openldap.ldap.svc.cluster.local` for a
-                            headless Service.
+                          description: >-
+                            A DNS name with one address record per server, such as
+                            `openldap.ldap.svc.cluster.local` for a headless Service.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -2916,8 +2923,8 @@ spec:
                             rule: "!isIP(self) && !self.endsWith('.svc') && self.matches('^[A-Za-z0-9][-A-Za-z0-9_]*([.][-A-Za-z0-9_]+)+[.]?$')"
                         srv:
                           description: |-
-                            A fully qualified DNS name with one SRV record per server, such as `_ldap._tcp.corp.example`. The servers must
-                            be in the same domain, unless `tls.serverName` is set.
+                            A DNS name with one SRV record per server, such as `_ldap._tcp.corp.example`. The servers must be in the same
+                            domain, unless `tls.serverName` is set.
                           maxLength: 253
                           minLength: 1
                           type: string

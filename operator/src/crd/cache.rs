@@ -1,7 +1,7 @@
 //! `spec.cache` and `spec.cluster`.
 
 use bindproxy_config as config;
-use bindproxy_config::{CacheMode, Coordination, RequestPasswordPolicy, VerdictPreset, VerdictRule};
+use bindproxy_config::{CacheMode, Coordination, RequestPasswordPolicy, Verdicts};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
@@ -85,20 +85,6 @@ impl Default for Cache {
             reject_unauthenticated: proxy.reject_unauthenticated,
         }
     }
-}
-
-/// The rules that determine which bind failures indicate an incorrect password.
-#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Verdicts {
-    /// The set of built-in rules for your type of directory. `auto` works for all supported types.
-    #[serde(default)]
-    pub preset: VerdictPreset,
-    /// Custom rules, which are evaluated before the built-in rules. The first matching rule applies.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 32))]
-    #[x_kube(merge_strategy = ListMerge::Atomic)]
-    pub rules: Vec<VerdictRule>,
 }
 
 /// How the pods share their caches with each other.

@@ -1,5 +1,8 @@
 //! Generates the custom resource definition that the charts contain.
 
+use std::collections::BTreeMap;
+
+use anyhow::Context as _;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt as _;
 use serde_json::{Map, Number, Value, json};
@@ -28,22 +31,26 @@ pub(super) fn documentation(field: &str) -> Option<&'static str> {
 }
 
 /// Returns the custom resource definition.
-pub fn crd() -> Result<CustomResourceDefinition, serde_json::Error> {
+pub fn crd() -> anyhow::Result<CustomResourceDefinition> {
     let mut value = serde_json::to_value(BindProxy::crd())?;
+    let additions: BTreeMap<String, Map<String, Value>> = serde_saphyr::from_str(include_str!("shared.yaml"))?;
+    for (field, keywords) in additions {
+        schema_of(&mut value, &format!("spec.{field}"))?.extend(keywords);
+    }
     tidy(&mut value);
     for (field, _) in KUBERNETES_TYPES {
-        let pointer =
-            format!("/spec/versions/0/schema/openAPIV3Schema/properties/{}", field.replace('.', "/properties/"));
-        if let Some(Value::Object(schema)) = value.pointer_mut(&pointer) {
-            schema.values_mut().for_each(remove_descriptions);
-        }
+        schema_of(&mut value, field)?.values_mut().for_each(remove_descriptions);
     }
     // Flux takes an object without a status for healthy, and one whose status is behind its generation for in progress.
-    if let Some(Value::Object(status)) = value.pointer_mut("/spec/versions/0/schema/openAPIV3Schema/properties/status")
-    {
-        status.insert("default".to_owned(), json!({"observedGeneration": -1}));
-    }
-    serde_json::from_value(value)
+    schema_of(&mut value, "status")?.insert("default".to_owned(), json!({"observedGeneration": -1}));
+    Ok(serde_json::from_value(value)?)
+}
+
+/// Returns the schema of a field such as `spec.upstreams[].port`.
+fn schema_of<'a>(definition: &'a mut Value, field: &str) -> anyhow::Result<&'a mut Map<String, Value>> {
+    let path = field.replace('.', "/properties/").replace("[]", "/items");
+    let schema = definition.pointer_mut(&format!("/spec/versions/0/schema/openAPIV3Schema/properties/{path}"));
+    schema.and_then(Value::as_object_mut).with_context(|| format!("a BindProxy has no field {field}"))
 }
 
 /// Returns the custom resource definition as YAML.
@@ -77,9 +84,11 @@ fn tidy(value: &mut Value) {
 
 /// Maps the format of an unsigned integer, which API servers do not know, to a signed one and its maximum.
 fn signed_format(object: &Map<String, Value>) -> Option<(&'static str, i64)> {
+    let maximum = object.get("maximum").and_then(Value::as_f64);
     match object.get("format")?.as_str()? {
         "uint8" => Some(("int32", u8::MAX.into())),
         "uint16" => Some(("int32", u16::MAX.into())),
+        "uint32" if maximum.is_some_and(|maximum| maximum <= i32::MAX.into()) => Some(("int32", i32::MAX.into())),
         "uint32" => Some(("int64", u32::MAX.into())),
         "uint64" | "uint" => Some(("int64", i64::MAX)),
         _ => None,

@@ -1,7 +1,6 @@
 //! `spec.listeners` and `spec.serverTLS`.
 
-use bindproxy_config as config;
-use bindproxy_config::{CacheMode, ClientCertificate, TlsVersion, WhenDown};
+use bindproxy_config::{CacheMode, ClientCertificate, ListenerTls, TlsVersion, WhenDown};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -86,42 +85,6 @@ impl Listener {
 
     pub fn tls(&self) -> ListenerTls {
         self.tls.unwrap_or_default()
-    }
-}
-
-/// TLS on a listener.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum ListenerTls {
-    /// No encryption.
-    #[default]
-    Disabled,
-    /// Cleartext until the client requests StartTLS (RFC 4511 section 4.14).
-    StartTLS,
-    /// TLS from the start of the connection.
-    LDAPS,
-    /// TLS from the start of the connection, for a listener with `relay`.
-    TLS,
-}
-
-impl ListenerTls {
-    /// Returns the scheme of LDAP URLs, or `None` for the listener of a relay.
-    pub fn scheme(self) -> Option<&'static str> {
-        match self {
-            Self::Disabled | Self::StartTLS => Some("ldap"),
-            Self::LDAPS => Some("ldaps"),
-            Self::TLS => None,
-        }
-    }
-}
-
-impl From<ListenerTls> for config::ListenerTls {
-    fn from(tls: ListenerTls) -> Self {
-        match tls {
-            ListenerTls::Disabled => Self::Disabled,
-            ListenerTls::StartTLS => Self::StartTLS,
-            ListenerTls::LDAPS => Self::LDAPS,
-            ListenerTls::TLS => Self::TLS,
-        }
     }
 }
 

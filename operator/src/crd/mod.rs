@@ -2,11 +2,14 @@
 //!
 //! `kubectl explain` shows the comments on the fields, so write them for users. A rule about one object alone is a CEL
 //! rule here, which the API server enforces; [`validate`](crate::reconcile::validate) checks what needs other objects.
+//!
+//! A section that is the same as in the configuration file has the type from [`bindproxy_config`]. Its bounds and rules
+//! for the API server are in `shared.yaml`.
 
+use bindproxy_config::{Application, ListenerTls, LockoutPolicy, Place, SearchCache, SoftLockout, Source, Spraying};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-mod application;
 mod audit;
 mod cache;
 mod client_tls;
@@ -20,37 +23,32 @@ mod reference;
 mod reference_page;
 mod relay;
 mod replacement;
-mod search_cache;
 mod server_authority;
 mod service;
 mod sidecar;
-mod spraying;
 mod status;
 mod status_page;
 mod upstream;
 
-pub use application::Application;
 pub use audit::{Audit, AuditOutput, SyslogServer};
-pub use cache::{Cache, Cluster, Verdicts};
+pub use cache::{Cache, Cluster};
 pub use client_tls::ClientTls;
-pub use directory::{Directory, LockoutPolicy, People, Place, SoftLockout, Source};
+pub use directory::Directory;
 pub use generate::{crd, crd_text};
 pub use lifecycle::{Drain, Limits, Rollout, RolloutType};
-pub use listener::{CertManager, IssuerRef, Listener, ListenerTls, ProxyProtocol, ProxyProtocolMode, ServerTls};
+pub use listener::{CertManager, IssuerRef, Listener, ProxyProtocol, ProxyProtocolMode, ServerTls};
 pub use monitoring::{LogFormat, Logging, Monitor, Monitoring, PrometheusRule};
 pub use pod::{Image, Pod, PodDisruptionBudget, PodIds, PullPolicy};
 pub use reference::{CaKind, CaRef, KeyRef, ObjectName};
 pub use reference_page::reference_text;
 pub use relay::{Relay, RelayTarget, RelayTls};
 pub use replacement::replacement_mark;
-pub use search_cache::{SearchCache, SearchRule};
 pub use server_authority::{ServerAuthority, ServerTlsStatus};
 pub use service::{NetworkPolicy, Service, ServiceType, TrafficPolicy};
 pub use sidecar::{Mode, Sidecar};
-pub use spraying::Spraying;
 pub use status::{BindProxyStatus, PeerCount, UpstreamStatus};
-pub use status_page::{ProxyLogin, StatusPage, StatusPageLogin};
-pub use upstream::{Discover, HealthCheck, Sharing, Upstream, UpstreamPolicy, UpstreamTls, UpstreamTlsMode};
+pub use status_page::StatusPage;
+pub use upstream::{Sharing, Upstream, UpstreamPolicy, UpstreamTls, UpstreamTlsMode};
 
 /// The desired state of a cluster of LDAP proxies.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! `spec.upstreams` and `spec.upstreamPolicy`.
 
 use bindproxy_config as config;
-use bindproxy_config::{SharingMode, Strategy, TellClientAddress};
+use bindproxy_config::{Discover, HealthCheck, SharingMode, Strategy, TellClientAddress};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -63,28 +63,6 @@ pub struct Upstream {
     /// (CAs).
     #[serde(default)]
     pub tls: UpstreamTls,
-}
-
-/// The DNS name that lists the servers.
-#[derive(KubeSchema, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[x_kube(validation = Rule::new("has(self.srv) != has(self.addresses)")
-    .message("discover needs exactly one of srv and addresses: set srv for SRV records, or addresses for a headless Service"))]
-#[serde(rename_all = "camelCase")]
-pub struct Discover {
-    /// A fully qualified DNS name with one SRV record per server, such as `_ldap._tcp.corp.example`. The servers must
-    /// be in the same domain, unless `tls.serverName` is set.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 253))]
-    #[x_kube(validation = Rule::new("self.matches('^_[-A-Za-z0-9]+[.]_tcp([.][-A-Za-z0-9_]+)*[.][-A-Za-z0-9]+[.]?$')")
-        .message("upstreams[].discover.srv must be a service name: use a name such as _ldap._tcp.corp.example"))]
-    pub srv: Option<String>,
-    /// A fully qualified DNS name with one address record per server, such as `openldap.ldap.svc.cluster.local` for a
-    /// headless Service.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 253))]
-    #[x_kube(validation = Rule::new("!isIP(self) && !self.endsWith('.svc') && self.matches('^[A-Za-z0-9][-A-Za-z0-9_]*([.][-A-Za-z0-9_]+)+[.]?$')")
-        .message("upstreams[].discover.addresses must be a full host name, because search domains are not used: use a name such as openldap.ldap.svc.cluster.local"))]
-    pub addresses: Option<String>,
 }
 
 /// TLS to a directory server.
@@ -223,35 +201,6 @@ impl Default for Sharing {
 impl Sharing {
     fn is_default(&self) -> bool {
         *self == Self::default()
-    }
-}
-
-/// Health checks, in which each pod reads the root DSE and the base entries of each server.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", default)]
-pub struct HealthCheck {
-    /// Enables health checks. Without them, the proxy learns a server's state only from regular connections.
-    pub enabled: bool,
-    /// The interval between health checks, in seconds.
-    #[schemars(range(min = 1, max = 3600))]
-    pub interval_seconds: i32,
-    /// The number of consecutive failures after which a server is marked as down.
-    #[schemars(range(min = 1, max = 100))]
-    pub failure_threshold: i32,
-    /// The number of consecutive successes after which a server is marked as up again.
-    #[schemars(range(min = 1, max = 100))]
-    pub success_threshold: i32,
-}
-
-impl Default for HealthCheck {
-    fn default() -> Self {
-        let proxy = config::HealthCheck::default();
-        Self {
-            enabled: proxy.enabled,
-            interval_seconds: proxy.interval_seconds.0.cast_signed(),
-            failure_threshold: proxy.failure_threshold.cast_signed(),
-            success_threshold: proxy.success_threshold.cast_signed(),
-        }
     }
 }
 

@@ -256,3 +256,25 @@ fn pods_that_still_have_the_stored_limits_do_not_count_as_updated() {
     assert_ne!(without.hash, with.hash);
     assert_eq!(with.restart_hash, without.restart_hash);
 }
+
+/// The API server fills in the defaults of its definition, which may be newer than the operator.
+#[test]
+fn unknown_fields_in_the_types_shared_with_the_configuration_are_ignored() {
+    let spec = r#"
+        upstreams: [{name: dc, discover: {srv: _ldap._tcp.corp.example, later: 1}}]
+        upstreamPolicy: {healthCheck: {later: 1}}
+        cache: {verdicts: {later: 1}}
+        searchCache: {rules: [{name: groups, base: "dc=corp", later: 1}], later: 1}
+        directory: {people: {later: 1}}
+        lockoutPolicy: {maxFailures: 5, windowSeconds: 0, lockoutSeconds: 0, later: 1}
+        softLockout: {later: 1}
+        spraying: {later: 1}
+        sources: [{cidr: 10.0.0.0/8, name: Office, later: 1}]
+        applications: [{name: Wiki, listeners: [ldaps], later: 1}]
+        elsewhere: [{name: Wi-Fi, later: 1}]
+        statusPage:
+          login: {viewers: "(uid=*)", later: 1}
+          proxyLogin: {userHeader: X-User, trustedCIDRs: [10.0.0.5/32], later: 1}
+    "#;
+    serde_saphyr::from_str::<bindproxy_operator::crd::BindProxySpec>(spec).unwrap();
+}

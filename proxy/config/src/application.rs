@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 /// A named application with its own listeners. All clients of these listeners count as one source, regardless of their
 /// addresses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
+#[schemars(deny_unknown_fields)]
 pub struct Application {
     /// The display name of the application, such as `Webmail`. It must be unique among applications and identical on
     /// all cluster members.

@@ -98,7 +98,8 @@ impl CacheMode {
 
 /// The rules that determine which bind failures indicate an incorrect password.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(deny_unknown_fields)]
 pub struct Verdicts {
     /// The set of built-in rules for your type of directory. `auto` works for all supported types.
     pub preset: VerdictPreset,

@@ -61,7 +61,8 @@ impl Default for Directory {
 
 /// How users are found by login name, email address, or part of their name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(deny_unknown_fields)]
 pub struct People {
     /// An LDAP filter that matches all users.
     pub filter: String,
@@ -83,7 +84,8 @@ impl Default for People {
 
 /// Soft lockout throttles unknown and stale passwords shortly before the directory would lock the account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(deny_unknown_fields)]
 pub struct SoftLockout {
     /// The part of the lockout threshold that is reserved for failed logins that bypass the proxy, such as Kerberos
     /// logins. With a threshold of 5 and a reserve of 2, the proxy's failure budget is 3. If the budget would be less
@@ -103,9 +105,7 @@ pub struct SoftLockout {
     pub unresolved_names: UnresolvedNames,
 }
 
-/// How the proxy handles a bind name for which it finds no account. `Limit` (the default) gives the name the same
-/// failure budget as an account. `Refuse` rejects its binds without forwarding them, unless the proxy has seen a
-/// successful login with that name.
+/// How the proxy handles a bind name for which it finds no account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum UnresolvedNames {
     /// Give the name the same failure budget as an account. The proxies count its failures themselves.
@@ -142,7 +142,8 @@ impl SoftLockout {
 
 /// The directory's lockout policy. By default, the proxy reads it from the directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
+#[schemars(deny_unknown_fields)]
 pub struct LockoutPolicy {
     /// The lockout threshold: the number of failed binds that locks an account. 0 means that the directory never locks
     /// accounts.

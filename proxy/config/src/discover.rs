@@ -5,12 +5,14 @@ use serde::{Deserialize, Serialize};
 
 /// The DNS name that lists the servers. Set exactly one of `srv` and `addresses`. DNS search domains are not applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
+#[schemars(deny_unknown_fields)]
 pub struct Discover {
-    /// A DNS name with one SRV record per server, such as `_ldap._tcp.corp.example`.
+    /// A DNS name with one SRV record per server, such as `_ldap._tcp.corp.example`. The servers must be in the same
+    /// domain, unless `tls.serverName` is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub srv: Option<String>,
-    /// A DNS name with one address record per server, such as `openldap.ldap.svc.cluster.local`.
+    /// A DNS name with one address record per server, such as `openldap.ldap.svc.cluster.local` for a headless Service.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub addresses: Option<String>,
 }

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 /// A system that verifies passwords without going through the proxy. `explain` refers the help desk to it when the
 /// directory has counted failures that the proxy did not see.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
+#[schemars(deny_unknown_fields)]
 pub struct Place {
     /// The display name of the system, such as `Wi-Fi`.
     pub name: String,

@@ -3,6 +3,10 @@
 //! It has the fields of the YAML file. The contents of the files that it names (keys, certificates) are loaded by
 //! the proxy into other types, so this type can be printed, hashed and compared without exposing a
 //! secret.
+//!
+//! A BindProxy embeds the sections that have `#[schemars(deny_unknown_fields)]`, so their descriptions must also be
+//! true on Kubernetes. Serde must ignore unknown fields in them, because the API server fills in the defaults of a
+//! definition that may be newer than the operator. In a file, `shape` rejects unknown fields before serde sees them.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -81,6 +81,17 @@ pub enum ListenerTls {
     TLS,
 }
 
+impl ListenerTls {
+    /// Returns the scheme of LDAP URLs, or `None` for the listener of a relay.
+    pub fn scheme(self) -> Option<&'static str> {
+        match self {
+            Self::Disabled | Self::StartTLS => Some("ldap"),
+            Self::LDAPS => Some("ldaps"),
+            Self::TLS => None,
+        }
+    }
+}
+
 /// Enables the PROXY protocol, which a load balancer uses to pass on the client's address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

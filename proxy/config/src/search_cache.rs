@@ -7,15 +7,16 @@ use super::{DAY, Seconds};
 
 /// The search cache, which stores search results separately for each client identity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(deny_unknown_fields)]
 pub struct SearchCache {
-    /// The maximum memory that the process uses for cached results, in bytes.
+    /// The maximum memory that each proxy uses for cached results, in bytes.
     #[schemars(range(min = 1 << 16, max = 1 << 30))]
     pub max_bytes: u32,
     /// The maximum size of a result that can be cached, in bytes.
     #[schemars(range(min = 1 << 8, max = 1 << 22))]
     pub max_answer_bytes: u32,
-    /// Shares results of up to 16 KiB with the other members, if the cluster has no more than five members.
+    /// Shares results of up to 16 KiB with the other cluster members, if there are no more than five members.
     pub share: bool,
     /// What the proxy assumes about clients that use a SASL security layer, whose requests it cannot read.
     pub sealed_clients: SealedClients,
@@ -52,13 +53,15 @@ pub enum SealedClients {
 
 /// A rule that selects searches to cache.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
+#[schemars(deny_unknown_fields)]
 pub struct SearchRule {
     /// The name that identifies the rule in metrics.
     pub name: String,
-    /// Matches searches whose base is this DN or an entry below it.
+    /// Matches searches whose base is this DN or an entry below it, such as `ou=groups,dc=example,dc=org`.
     pub base: String,
-    /// Matches searches with this filter, in which `*` stands for any value. Default: any filter.
+    /// Matches searches with this filter, in which an asterisk stands for any value, such as `(memberUid=*)`. Default:
+    /// any filter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filter: Option<String>,
     /// Matches searches that request only attributes from this list. Default: any attributes.
@@ -85,8 +88,6 @@ pub struct SearchRule {
 impl SearchRule {
     /// Stands in `identities` for clients that have not logged in.
     pub const ANONYMOUS: &str = "Anonymous";
-    /// The default of `ttlSeconds`.
-    pub const TTL: Seconds = Seconds(60);
 
     pub fn effective_negative_ttl(&self) -> Seconds {
         self.negative_ttl_seconds.unwrap_or(Seconds(10).min(self.ttl_seconds))
@@ -94,5 +95,5 @@ impl SearchRule {
 }
 
 fn ttl() -> Seconds {
-    SearchRule::TTL
+    Seconds(60)
 }

@@ -10,7 +10,8 @@ use super::cidr::Cidr;
 /// A display name for the addresses of a server or network. LDAP does not carry the address of the user's device, so
 /// the proxy sees the address of the application, such as a mail server or VPN.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
+#[schemars(deny_unknown_fields)]
 pub struct Source {
     /// The addresses in CIDR notation, such as `10.20.4.17/32`. If several entries match, the longest prefix applies.
     pub cidr: String,

@@ -5,9 +5,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{DAY, Seconds};
 
-/// Password spraying detection finds passwords that fail for many accounts and reports the accounts that use them.
+/// Password spraying detection finds passwords that fail for many accounts and reports the accounts that use them. Each
+/// proxy counts failures separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(deny_unknown_fields)]
 pub struct Spraying {
     /// How the proxy handles a bind with a sprayed password.
     pub mode: SprayingMode,

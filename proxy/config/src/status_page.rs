@@ -30,7 +30,8 @@ pub struct StatusPage {
 
 /// The users who can access the status page, defined by LDAP filters that a user's own entry must match.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
+#[schemars(deny_unknown_fields)]
 pub struct StatusPageLogin {
     /// An LDAP filter for the users who can view the page, such as
     /// `(memberOf=cn=helpdesk,ou=groups,dc=corp,dc=example)`.
@@ -42,7 +43,8 @@ pub struct StatusPageLogin {
 
 /// A reverse proxy that authenticates the users of the status page.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
+#[schemars(deny_unknown_fields)]
 pub struct ProxyLogin {
     /// The HTTP header in which the reverse proxy sends the user's login name, such as `X-Forwarded-User`. The reverse
     /// proxy must remove this header from incoming requests.

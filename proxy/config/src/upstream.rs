@@ -315,7 +315,8 @@ pub enum Strategy {
 
 /// Health checks, in which the proxy reads the root DSE and the base entries of each server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(deny_unknown_fields)]
 pub struct HealthCheck {
     /// Enables health checks. Without them, the proxy learns a server's state only from regular connections.
     pub enabled: bool,

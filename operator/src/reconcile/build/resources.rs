@@ -60,7 +60,7 @@ fn memory_bytes(spec: &BindProxySpec, connections: i32) -> u64 {
         PROCESS_BYTES,
         times(spec.cache.max_entries, BYTES_PER_CACHE_ENTRY),
         // Twice, because the allocator does not pass memory that one thread has freed on to the others at once.
-        times(spec.search_cache.as_ref().map_or(0, |cache| cache.max_bytes), 2),
+        spec.search_cache.as_ref().map_or(0, |cache| 2 * u64::from(cache.max_bytes)),
         times(connections, BYTES_PER_CONNECTION),
         long_request_bytes(spec),
     ];

@@ -105,26 +105,14 @@ fn configuration(
         upstream_policy: policy_config(upstream_policy)?,
         relays: relays.iter().map(relay).collect::<Result<_, _>>()?,
         cache: cache_config(cache, &files)?,
-        search_cache: search_cache.as_ref().map(search_cache_config).transpose()?,
+        search_cache: search_cache.clone(),
         directory: directory.as_ref().map(directory_config).transpose()?,
-        lockout_policy: lockout_policy.as_ref().map(lockout_config).transpose()?,
-        soft_lockout: match soft_lockout {
-            None => None,
-            Some(crd::SoftLockout { reserve, extra_guesses, unresolved_names }) => Some(config::SoftLockout {
-                reserve: u32::try_from(*reserve)?,
-                extra_guesses: extra_guesses.unwrap_or(config::SoftLockout::default().extra_guesses),
-                unresolved_names: unresolved_names.unwrap_or_default(),
-            }),
-        },
-        spraying: match *spraying {
-            None => None,
-            Some(crd::Spraying { mode, names, window_seconds }) => {
-                Some(config::Spraying { mode, names: u32::try_from(names)?, window_seconds: seconds(window_seconds)? })
-            }
-        },
-        sources: sources.iter().map(source).collect(),
-        applications: applications.iter().map(application).chain(default_application(spec, identity)).collect(),
-        elsewhere: elsewhere.iter().map(place).collect(),
+        lockout_policy: lockout_policy.clone(),
+        soft_lockout: soft_lockout.clone(),
+        spraying: *spraying,
+        sources: sources.clone(),
+        applications: applications.iter().cloned().chain(default_application(spec, identity)).collect(),
+        elsewhere: elsewhere.clone(),
         limits: limits_config(limits)?,
         drain: config::Drain { timeout_seconds: seconds(drain.timeout_seconds)? },
         admin: config::Admin { address: all_addresses(ADMIN_PORT)?, token_file: None },
@@ -149,32 +137,6 @@ fn configuration(
     })
 }
 
-fn search_cache_config(from: &crd::SearchCache) -> Result<config::SearchCache, TryFromIntError> {
-    let crd::SearchCache { max_bytes, max_answer_bytes, share, sealed_clients, rules } = from;
-    Ok(config::SearchCache {
-        max_bytes: u32::try_from(*max_bytes)?,
-        max_answer_bytes: u32::try_from(*max_answer_bytes)?,
-        share: *share,
-        sealed_clients: *sealed_clients,
-        rules: rules.iter().map(search_rule).collect::<Result<_, _>>()?,
-    })
-}
-
-fn search_rule(from: &crd::SearchRule) -> Result<config::SearchRule, TryFromIntError> {
-    let crd::SearchRule { name, base, filter, attributes, identities, ttl_seconds, negative_ttl_seconds, depends_on } =
-        from.clone();
-    Ok(config::SearchRule {
-        name,
-        base,
-        filter,
-        attributes,
-        identities,
-        ttl_seconds: seconds(ttl_seconds)?,
-        negative_ttl_seconds: negative_ttl_seconds.map(seconds).transpose()?,
-        depends_on,
-    })
-}
-
 fn listener(from: &Listener, port: &ListenerPort, workload: Mode) -> Result<config::Listener, TryFromIntError> {
     let Listener { name, port: _, tls: _, require_tls, proxy_protocol, relay, cache_mode, when_down } = from;
     let version = match proxy_protocol.mode {
@@ -190,7 +152,7 @@ fn listener(from: &Listener, port: &ListenerPort, workload: Mode) -> Result<conf
         }),
         socket: None,
         mode: None,
-        tls: from.tls().into(),
+        tls: from.tls(),
         require_tls: require_tls.unwrap_or_default(),
         proxy_protocol: version
             .map(|mode| config::ProxyProtocol { mode, trusted_cidrs: proxy_protocol.trusted_cidrs.clone() }),
@@ -215,7 +177,7 @@ fn upstream(from: &crd::Upstream) -> Result<config::Upstream, TryFromIntError> {
     Ok(config::Upstream {
         name: name.clone(),
         host: host.clone(),
-        discover: discover.clone().map(|crd::Discover { srv, addresses }| config::Discover { srv, addresses }),
+        discover: discover.clone(),
         port: port.map(u16::try_from).transpose()?,
         socket: None,
         priority: u32::try_from(*priority)?,
@@ -309,7 +271,6 @@ fn policy_config(from: &crd::UpstreamPolicy) -> Result<config::UpstreamPolicy, T
         tell_client_address,
         health_check,
     } = from;
-    let crd::HealthCheck { enabled, interval_seconds, failure_threshold, success_threshold } = health_check;
     Ok(config::UpstreamPolicy {
         strategy: *strategy,
         connect_timeout_seconds: seconds(*connect_timeout_seconds)?,
@@ -327,12 +288,7 @@ fn policy_config(from: &crd::UpstreamPolicy) -> Result<config::UpstreamPolicy, T
             max_backlog_bytes: u32::try_from(*max_backlog_bytes)?,
         },
         tell_client_address: *tell_client_address,
-        health_check: config::HealthCheck {
-            enabled: *enabled,
-            interval_seconds: seconds(*interval_seconds)?,
-            failure_threshold: u32::try_from(*failure_threshold)?,
-            success_threshold: u32::try_from(*success_threshold)?,
-        },
+        health_check: health_check.clone(),
     })
 }
 
@@ -362,7 +318,7 @@ fn cache_config(from: &crd::Cache, files: &Files) -> Result<config::Cache, TryFr
         state_file: None,
         answer_delay_milliseconds: u32::try_from(*answer_delay_milliseconds)?,
         fold_names: *fold_names,
-        verdicts: config::Verdicts { preset: verdicts.preset, rules: verdicts.rules.clone() },
+        verdicts: verdicts.clone(),
         request_password_policy: *request_password_policy,
         reject_unauthenticated: *reject_unauthenticated,
     })
@@ -370,18 +326,13 @@ fn cache_config(from: &crd::Cache, files: &Files) -> Result<config::Cache, TryFr
 
 fn directory_config(from: &crd::Directory) -> Result<config::Directory, TryFromIntError> {
     let crd::Directory { credentials_secret_ref, base_dns, people, check_seconds, pass_through_authentication } = from;
-    let crd::People { filter, name_attributes, display_name_attribute } = people;
     let (bind_dn_file, password_file) = credentials_secret_ref.as_ref().map(|_| directory_credentials()).unzip();
     Ok(config::Directory {
         bind_dn: None,
         bind_dn_file,
         password_file,
         base_dns: base_dns.clone(),
-        people: config::People {
-            filter: filter.clone(),
-            name_attributes: name_attributes.clone(),
-            display_name_attribute: display_name_attribute.clone(),
-        },
+        people: people.clone(),
         check_seconds: seconds(*check_seconds)?,
         pass_through_authentication: *pass_through_authentication,
     })
@@ -404,11 +355,6 @@ fn audit_config(from: &crd::Audit) -> Result<config::Audit, TryFromIntError> {
     })
 }
 
-fn application(from: &crd::Application) -> config::Application {
-    let crd::Application { name, listeners, hint } = from.clone();
-    config::Application { name, listeners, hint }
-}
-
 /// Names the application of a sidecar, which the help desk would otherwise see as 127.0.0.1.
 fn default_application(spec: &BindProxySpec, identity: &Identity) -> Option<config::Application> {
     let is_wanted = match spec.mode {
@@ -424,26 +370,6 @@ fn default_application(spec: &BindProxySpec, identity: &Identity) -> Option<conf
     })
 }
 
-fn source(from: &crd::Source) -> config::Source {
-    let crd::Source { cidr, name, hint } = from.clone();
-    config::Source { cidr, name, hint }
-}
-
-fn place(from: &crd::Place) -> config::Place {
-    let crd::Place { name, hint } = from.clone();
-    config::Place { name, hint }
-}
-
-fn lockout_config(from: &crd::LockoutPolicy) -> Result<config::LockoutPolicy, TryFromIntError> {
-    let crd::LockoutPolicy { max_failures, window_seconds, lockout_seconds, covers_hidden } = from;
-    Ok(config::LockoutPolicy {
-        max_failures: u32::try_from(*max_failures)?,
-        window_seconds: seconds(*window_seconds)?,
-        lockout_seconds: seconds(*lockout_seconds)?,
-        covers_hidden: covers_hidden.unwrap_or_default(),
-    })
-}
-
 fn status_page_config(from: &crd::StatusPage) -> Result<Option<config::StatusPage>, TryFromIntError> {
     let crd::StatusPage { enabled, login, proxy_login } = from;
     if !enabled {
@@ -451,8 +377,8 @@ fn status_page_config(from: &crd::StatusPage) -> Result<Option<config::StatusPag
     }
     Ok(Some(config::StatusPage {
         address: all_addresses(STATUS_PORT)?,
-        login: login.as_ref().map(Into::into),
-        proxy_login: proxy_login.as_ref().map(Into::into),
+        login: login.clone(),
+        proxy_login: proxy_login.clone(),
         session_seconds: config::StatusPage::SESSION,
     }))
 }

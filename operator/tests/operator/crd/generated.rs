@@ -8,10 +8,7 @@ use bindproxy_operator::crd;
 fn assert_up_to_date(file: &str, expected: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(file);
     let committed = fs::read_to_string(path).unwrap_or_default();
-    assert!(
-        committed == expected,
-        "{file} is older than the types in operator/src/crd: run `make generate` and commit it"
-    );
+    assert!(committed == expected, "{file} is older than the types of a BindProxy: run `make generate` and commit it");
 }
 
 #[test]
