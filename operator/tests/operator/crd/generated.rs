@@ -24,6 +24,7 @@ fn the_reference_page_is_up_to_date() {
     assert_up_to_date("docs/reference.md", &page);
     for expected in [
         "## spec.upstreams[].tls\n",
+        "\n\n- [`upstreams`](#specupstreams): ",
         "- [`ttlSeconds`](configuration.md#cachettlseconds): integer, 1 to 31622400. Default: `900`.\n",
         "- [`tls`](#specupstreamstls): object.\n",
         "### cluster.port\n\n`port`: integer, 1024 to 65535. Default: `7946`. *Replaces the pods.*\n\nThe port for ",
