@@ -1,4 +1,4 @@
-//! Finds out what the tests lack here, so that those which need it show as ignored instead of passing without a run:
+//! Detects missing prerequisites, so that the tests which need them show as ignored instead of passing without a run:
 //! `#[cfg_attr(lacks = "history", ignore = "needs the history of git")]`.
 
 use std::env;

@@ -36,7 +36,7 @@ mod tests {
 
     use super::*;
 
-    /// Only catches a hang.
+    /// A generous timeout that only detects a hung test.
     const PATIENCE: Duration = Duration::from_secs(60);
 
     /// An API server that accepts one connection, reads a request and then runs `then`.

@@ -81,7 +81,7 @@ struct Scope<'a> {
 
 impl Scope<'_> {
     fn watches(&self, owned: &mut Owned, recorder: Recorder) -> Watches {
-        // Without `..`: a new kind does not compile until it is watched.
+        // Destructured without `..`, so that adding a kind fails to compile until the kind is watched.
         let Owned {
             service_accounts,
             config_maps,
@@ -298,7 +298,7 @@ pub async fn run(watches: Vec<Watches>, concurrency: u16, context: Arc<Context>,
 }
 
 async fn wait_for(mut stop: Receiver<bool>) {
-    // An error means that the sender is gone, which is a stop too.
+    // An error means that the sender was dropped, which also requests a shutdown.
     let _ = stop.wait_for(|stop| *stop).await;
 }
 

@@ -29,7 +29,7 @@ const HASH_SUFFIX_DIGITS: usize = 8;
 pub struct Identity {
     pub namespace: String,
     pub name: String,
-    /// Tells the BindProxy from a deleted one with the same name.
+    /// Distinguishes the BindProxy from a deleted one with the same name.
     pub uid: String,
     pub generation: i64,
     pub mode: Mode,
@@ -194,8 +194,8 @@ impl Identity {
     /// Returns true for an object with all our labels and no living owner.
     ///
     /// After a restore from a backup, the BindProxy `corp` has a new UID, while its restored objects name no owner, or
-    /// `corp` with the old UID. That one cannot exist any more, because names are unique in a namespace. Any other
-    /// owner may still exist, so its objects are left alone.
+    /// `corp` with the old UID. The BindProxy with the old UID cannot exist anymore, because names are unique in a
+    /// namespace. Any other owner may still exist, so its objects are left alone.
     pub fn may_adopt(&self, metadata: &ObjectMeta) -> bool {
         let own = self.owner_reference();
         let is_deleted_predecessor = |owner: &OwnerReference| {
@@ -208,7 +208,7 @@ impl Identity {
             && self.labels().iter().all(has)
     }
 
-    /// Returns true if the object is ours, or will be.
+    /// Returns true if the object belongs to this BindProxy or may be adopted by it.
     pub fn claims(&self, metadata: &ObjectMeta) -> bool {
         self.owns(metadata) || self.may_adopt(metadata)
     }
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_users_copy_of_the_config_map_is_not_ours() {
+    fn a_users_copy_of_the_config_map_does_not_belong_to_the_bind_proxy() {
         let corp = identity("corp", "1");
         assert!(corp.is_config_map("corp-config") && corp.is_config_map(&corp.later_config_map(&blake3::hash(b""))));
         assert!(!corp.is_config_map("corp-config-backup") && !corp.is_config_map("corp-configs"));

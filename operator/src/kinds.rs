@@ -65,7 +65,8 @@ impl KindsCache {
         match pinned_kind(client, &GroupVersionKind::gvk(group, "v1", kind)).await {
             Ok((resource, _)) => Ok(Some(resource)),
             Err(kube::Error::Discovery(_)) => Ok(None),
-            // The API server does not have the group. It says so in plain text, so there is a code but no reason.
+            // The API group does not exist. The server's response is plain text, so the error has a status code but no
+            // reason.
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
             Err(error) => Err(error),
         }

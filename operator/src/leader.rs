@@ -110,7 +110,7 @@ impl Candidate {
         loop {
             let Self { election, manager } = self;
             tokio::select! {
-                // In this order, so that a manager that has just taken the lease is not replaced.
+                // Poll the branches in order, so that a manager that has just acquired the lease is not replaced.
                 biased;
                 held = manager.is_leader.wait_for(|is_leader| *is_leader) => if held.is_ok() {
                     return;
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_released_lease_is_taken_at_once_and_a_held_one_is_not() {
+    async fn a_released_lease_is_acquired_immediately_but_a_held_lease_is_not() {
         let server = Server::held();
         let mut candidate = candidate(&server).await;
         assert!(timeout(Duration::from_secs(600), candidate.wait_until_elected()).await.is_err(), "another one has it");

@@ -33,7 +33,7 @@ pub const WATCHED_KINDS: [&str; 8] = [
     "StatefulSet",
 ];
 
-/// A reconcile usually takes a few requests; silent pods add their timeouts.
+/// A reconcile usually takes a few requests; unresponsive pods add their timeouts.
 const DURATION_BUCKETS: [f64; 9] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1.0, 2.5, 10.0];
 
 #[derive(Clone, Copy, Debug, Default)]

@@ -85,7 +85,7 @@ networkPolicy: {enabled: true, upstreamCIDRs: [0.0.0.0/0]}
 monitoring: {podMonitor: {enabled: true}, serviceMonitor: {enabled: true}, prometheusRule: {enabled: true}}";
 
     #[test]
-    fn a_denial_names_the_field_and_the_value_of_the_chart() {
+    fn a_permission_error_names_the_spec_field_and_the_chart_value() {
         let spec = serde_saphyr::from_str(EVERYTHING).unwrap();
         assert_eq!(denied(&spec, &[]), []);
         for right in Right::value_variants() {

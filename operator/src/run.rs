@@ -99,8 +99,8 @@ pub async fn run(arguments: RunArgs) -> Result<(), RunError> {
 
 /// Runs `work` until it has finished its reconciles after `terminated`, or drops it as soon as the lease is `lost`.
 ///
-/// Dropping it aborts the reconciles. One that went on for its minute could apply a spec that the new leader has
-/// replaced meanwhile.
+/// Dropping `work` aborts the running reconciles. A reconcile that continued for up to a minute could apply a spec that
+/// the new leader has replaced in the meantime.
 async fn lead(
     work: impl Future<Output = ()>,
     terminated: impl Future<Output = ()>,
@@ -148,7 +148,7 @@ mod tests {
 
     use super::*;
 
-    /// Returns the result, and whether a reconcile of a minute has finished.
+    /// Returns the result, and whether a simulated one-minute reconcile ran to completion.
     async fn led(terminated: impl Future<Output = ()>, lost: impl Future<Output = ()>) -> (Result<(), RunError>, bool) {
         let has_finished = Cell::new(false);
         let work = async {
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn running_reconciles_finish_after_a_signal_but_not_without_the_lease() {
+    async fn running_reconciles_finish_after_a_signal_but_are_aborted_if_the_lease_is_lost() {
         let soon = || sleep(Duration::from_secs(1));
         assert!(matches!(led(ready(()), pending()).await, (Ok(()), true)));
         assert!(matches!(led(pending(), soon()).await, (Err(RunError::LostLease), false)));

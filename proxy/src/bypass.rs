@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BypassOrder {
-    /// The higher one wins. Without it, a member that has missed `--end` would start the bypass again.
+    /// The order with the higher number wins. Without it, a member that has missed `--end` would start the bypass
+    /// again.
     pub number: u64,
     pub remaining_milliseconds: u64,
 }
@@ -65,7 +66,7 @@ mod tests {
     const HOUR: Duration = Duration::from_secs(3_600);
 
     #[test]
-    fn it_ends_at_the_same_moment_on_a_member_that_learns_it_later() {
+    fn a_bypass_ends_at_the_same_time_on_a_member_that_learns_of_it_later() {
         let (first, second) = (Bypass::default(), Bypass::default());
         first.issue(HOUR, HOUR, ProcessTick(0));
         second.adopt(first.order(ProcessTick(600_000)), ProcessTick(5));
@@ -74,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_has_missed_the_end_does_not_start_it_again_even_if_its_clock_is_ahead() {
+    fn a_member_that_missed_the_end_does_not_restart_the_bypass_even_if_its_clock_is_ahead() {
         let (ahead, behind, now) = (Bypass::default(), Bypass::default(), ProcessTick(0));
         behind.adopt(ahead.issue(HOUR, 9 * HOUR, now), now);
         behind.issue(Duration::ZERO, HOUR, now);
@@ -84,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn no_order_lasts_longer_than_the_limit() {
+    fn no_bypass_lasts_longer_than_the_maximum_duration() {
         let bypass = Bypass::default();
         bypass.adopt(BypassOrder { number: 1, remaining_milliseconds: u64::MAX }, ProcessTick(7));
         assert_eq!(bypass.remaining(ProcessTick(7)), MAX_BYPASS);

@@ -1,4 +1,4 @@
-//! bindproxy: an LDAP proxy that answers repeated failed binds itself, so that a stale password cannot lock its owner's
+//! bindproxy: an LDAP proxy that answers repeated failed binds itself, so that a stale password cannot lock its user's
 //! account.
 //!
 //! Modules only import from the layers below them. A bind passes the layers in this order:

@@ -1,4 +1,4 @@
-//! Names in the log.
+//! Formats bind names for the log.
 
 use std::fmt;
 
@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_redacted_name_shows_nothing_of_itself() {
+    fn a_redacted_name_is_logged_only_as_its_hash() {
         let name = LoggedName::new(b"cn=alice,dc=example", 0xab, true);
         assert_eq!(format!("{name} {name:?}"), "~000000ab ~000000ab");
     }
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_hash_is_read_as_it_is_written() {
+    fn a_printed_short_hash_can_be_parsed_back() {
         let hash = ShortHash(0x1a2b_3c4d);
         assert_eq!(hash.to_string().parse(), Ok(hash));
         for wrong in ["1a2b3c4d", "~1a2b3c4", "~1a2b3c4dd", "~+a2b3c4d", "~1a2b3c4g", "~", "cn=x"] {

@@ -43,7 +43,7 @@ fn main() -> ExitCode {
 }
 
 fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
-    // Not locked: while the proxy runs, another thread writes audit events to it.
+    // Do not lock stdout: while the proxy runs, another thread writes audit events to it.
     let mut out = io::stdout();
     match &cli.command {
         Command::Init(arguments) => cli::init::run(arguments, &mut out, &mut io::stderr()),

@@ -1,8 +1,9 @@
-//! Decides whether a new member is held back from its Service, because it is worse than the others. Pure.
+//! Decides whether a new member is kept unready, and so out of its Service, because it cannot reach the directory while
+//! other members can. Pure.
 //!
-//! A change names the wrong CA, or a pod lands on a node that the directory's firewall does not admit. That pod is not
-//! ready while the others serve, so a rollout stops at it. In an outage no member reaches a server, and all stay ready:
-//! they still refuse known passwords, and tell other clients that the directory is down.
+//! Suppose that a change names the wrong CA, or a pod lands on a node that the directory's firewall does not admit.
+//! That pod is not ready while the others serve, so a rollout stops at it. In an outage no member reaches a server, and
+//! all stay ready: they still reject known-bad passwords, and tell other clients that the directory is down.
 
 use serde::{Deserialize, Serialize};
 
@@ -26,7 +27,7 @@ pub struct Readiness {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Admission {
-    /// It has reached no server, and the other members have not answered yet.
+    /// This member has reached no server, and the other members have not answered yet.
     #[default]
     Undecided,
     HeldBack,
@@ -42,7 +43,7 @@ impl Readiness {
         self.admission
     }
 
-    /// Once a member has reached a server, the directory never counts again.
+    /// Once a member has reached a server, the directory's health no longer affects its readiness.
     pub fn note_health(&mut self, reaches_server: bool) {
         if reaches_server {
             *self = Self { reach: Reach::Now, admission: Admission::Admitted, is_worse_than_others: false };
@@ -93,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_member_is_held_back_only_if_another_reaches_a_server() {
+    fn a_new_member_is_kept_unready_only_if_another_member_reaches_a_server() {
         assert_eq!(after(&[]).admission(), Undecided);
         assert_eq!(after(&[&[None, Some(Now)]]).admission(), HeldBack);
         for others in [&[][..], &[Some(Never)], &[Some(Earlier)], &[None]] {
@@ -103,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn it_stays_held_back_while_a_better_member_may_remain() {
+    fn a_member_stays_unready_while_a_member_that_can_reach_a_server_may_remain() {
         for (others, expected) in
             [(&[Some(Earlier)][..], HeldBack), (&[None], HeldBack), (&[Some(Never)], Admitted), (&[], Admitted)]
         {
@@ -115,14 +116,14 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_starts_early_in_an_outage_is_admitted_when_the_others_report_it() {
+    fn a_member_that_starts_early_in_an_outage_becomes_ready_when_the_others_report_the_outage() {
         let rounds: [&[Option<Reach>]; 3] = [&[Some(Now), Some(Now)], &[Some(Earlier), Some(Now)], &[Some(Earlier); 2]];
         assert_eq!(after(&rounds[..2]).admission(), HeldBack);
         assert_eq!(after(&rounds).admission(), Admitted);
     }
 
     #[test]
-    fn a_member_that_has_reached_a_server_is_never_held_back_again() {
+    fn a_member_that_has_reached_a_server_is_never_kept_unready_again() {
         let mut readiness = after(&[&[Some(Now)]]);
         readiness.note_health(true);
         readiness.note_health(false);

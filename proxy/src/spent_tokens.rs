@@ -1,4 +1,4 @@
-//! The sessions of the status page that were signed out, and the forms that were sent. Both are signed and would
+//! Tracks status page sessions that were signed out, and forms that were submitted. Both are signed tokens, which would
 //! otherwise stay valid on every member.
 
 use std::collections::BTreeMap;
@@ -7,24 +7,24 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-/// So many fit into one reply to another member.
+/// The number of tokens that fit into one reply to another member.
 const MAX_TOKENS: usize = 2_048;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
     pub id: u64,
-    /// The end of its validity, in seconds since 1970.
+    /// When the token expires, in seconds since 1970.
     pub ends: u64,
 }
 
-/// What members tell each other, and keep across a restart. Lists merge in any order.
+/// The spent tokens that members exchange and keep across a restart. Lists can be merged in any order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TokenList {
-    /// By ID.
+    /// The expiry time of each token, by ID.
     ends: BTreeMap<u64, u64>,
-    /// The latest end of a token that a full list has dropped. Every token that ends by then counts as spent. Otherwise,
-    /// a user could revive another user's session by signing in and out often enough.
+    /// The latest expiry time of any token that was dropped from a full list. Every token that expires by then counts
+    /// as spent. Otherwise, a user could revive another user's session by signing in and out often enough.
     dropped_until: u64,
 }
 
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flood_of_sign_outs_is_bounded_and_revives_no_session() {
+    fn many_sign_outs_keep_the_list_bounded_and_revive_no_session() {
         let (spent, now) = (SpentTokens::default(), Duration::from_secs(1));
         let token = |id| Token { id, ends: 100 + id };
         assert!((0..3_000).all(|id| spent.spend(token(id), now)));

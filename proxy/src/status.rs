@@ -62,7 +62,7 @@ pub struct Status {
     config: ArcSwap<ConfigState>,
     mode: Mutex<ModeReport>,
     state_file: Mutex<Option<StateFileReport>>,
-    /// The output that has lost audit events and has taken none since, with the reason.
+    /// The output that has lost audit events and has accepted none since, with the reason.
     audit_loss: Mutex<Option<(AuditOutput, String)>>,
 }
 
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rejected_configuration_leaves_the_hash_of_the_active_one() {
+    fn a_rejected_configuration_does_not_change_the_active_hash() {
         let status = Status::new(ProcessTick(0));
         status.set_config("abc", 0);
         status.set_config_error("upstreams[0]: neither host nor socket", 60);

@@ -1,5 +1,5 @@
-//! Two readers of one message: rasn-ldap encodes what a random client or directory would write, and
-//! the codec must read the same fields from it, in short and in long length form.
+//! Compares the codec with rasn-ldap. rasn-ldap encodes what a random client or directory would write, and the codec
+//! must read the same fields from it, in short and in long length form.
 
 use bindproxy::codec::bind_request::{self, Authentication};
 use bindproxy::codec::control::Controls;
@@ -172,7 +172,7 @@ proptest! {
     }
 
     #[test]
-    fn password_modifications_that_rasn_wrote_are_recognised(id in message_id(), entry in text(), attributes in proptest::collection::vec(attribute(), 0..5)) {
+    fn password_modifications_that_rasn_wrote_are_recognized(id in message_id(), entry in text(), attributes in proptest::collection::vec(attribute(), 0..5)) {
         let changes = attributes
             .iter()
             .map(|name| ModifyRequestChanges {
@@ -212,7 +212,7 @@ proptest! {
     }
 
     #[test]
-    fn a_message_cut_anywhere_is_incomplete_or_has_the_same_header(id in message_id(), password in octets()) {
+    fn a_truncated_message_is_incomplete_or_has_the_same_header_as_the_whole(id in message_id(), password in octets()) {
         let choice = AuthenticationChoice::Simple(password.into());
         let request = ProtocolOp::BindRequest(BindRequest::new(3, "cn=a".into(), choice));
         for frame in both_forms(id, request.clone(), None) {

@@ -1,4 +1,4 @@
-//! The story of `bindproxy demo`.
+//! Tests the scenario that `bindproxy demo` plays.
 
 use std::future::pending;
 use std::net::{SocketAddr, TcpListener};
@@ -14,7 +14,7 @@ fn options() -> Options {
 }
 
 #[tokio::test]
-async fn the_story_ends_with_what_the_directory_counted() {
+async fn the_demo_ends_by_showing_the_failures_that_the_directory_counted() {
     let mut out = Vec::new();
     run(options(), pending(), &mut out, false).await.unwrap();
     let text = String::from_utf8(out).unwrap();
@@ -26,7 +26,7 @@ async fn the_story_ends_with_what_the_directory_counted() {
 }
 
 #[tokio::test]
-async fn ports_in_use_are_named_before_anything_starts() {
+async fn ports_in_use_are_reported_before_anything_starts() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let listen = taken.local_addr().unwrap();
     let mut out = Vec::new();
@@ -104,7 +104,7 @@ async fn the_demo_keeps_serving_and_shows_what_reaches_the_directory() {
 }
 
 #[tokio::test]
-async fn the_directory_alone_locks_alice_after_three_logins_of_her_phone() {
+async fn without_the_proxy_three_logins_of_the_phone_lock_alices_account() {
     let paper = Paper::default();
     let mut out = paper.clone();
     let directory = tokio::spawn(async move { serve_directory(options().listen, pending(), &mut out, false).await });
@@ -125,7 +125,7 @@ async fn the_directory_alone_locks_alice_after_three_logins_of_her_phone() {
 }
 
 #[tokio::test]
-async fn a_login_at_a_server_without_a_port_says_what_is_expected() {
+async fn a_login_at_an_address_without_a_port_reports_the_expected_format() {
     let error = log_in("corp", None, "spring", 1, &mut Vec::new(), false).await.unwrap_err();
     assert_eq!(error.to_string(), "no answer from \"corp\", which must be the HOST:PORT of an LDAP server");
 }

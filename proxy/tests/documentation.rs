@@ -24,7 +24,8 @@ fn every_file_that_the_architecture_names_exists() {
     let text = document("ARCHITECTURE.md");
     let named: BTreeSet<&str> = quoted(&text).filter(|word| word.ends_with(".rs") || word.ends_with('/')).collect();
     assert!(named.len() > 30, "the life of a bind alone has more files than {}", named.len());
-    // The paths in the life of a bind are relative to the proxy's folders, those of a BindProxy to the operator's.
+    // The paths in the walkthrough of a bind are relative to the proxy's folders, and those in the walkthrough of a
+    // BindProxy to the operator's.
     let exists = |name: &str| {
         ["proxy/src", "proxy/core/src", "operator/src", ""].iter().any(|base| root().join(base).join(name).exists())
     };
@@ -67,7 +68,7 @@ fn the_reference_of_the_configuration_is_current() {
 }
 
 #[test]
-fn only_an_option_with_the_same_description_is_linked() {
+fn an_option_links_to_the_reference_only_if_the_description_matches() {
     let description = "The port of the syslog server.";
     let link = config::reference_link("audit.output.syslog.port", description);
     assert_eq!(link.as_deref(), Some("configuration.md#auditoutputsyslogport"));
@@ -76,7 +77,7 @@ fn only_an_option_with_the_same_description_is_linked() {
 }
 
 #[test]
-fn the_configuration_of_the_five_minutes_is_good() {
+fn the_configuration_of_the_getting_started_tutorial_is_valid() {
     let text = document("docs/getting-started.md");
     let url = "ldap://127.0.0.1:10389";
     assert!(text.contains(&format!("bindproxy init {url} ")));
@@ -93,7 +94,7 @@ fn the_configuration_of_the_five_minutes_is_good() {
 }
 
 #[test]
-fn the_sources_of_every_application_are_good() {
+fn the_example_sources_of_every_application_are_valid() {
     let pages: Vec<PathBuf> = fs::read_dir(root().join("docs/applications"))
         .expect("the pages")
         .map(|page| page.expect("a page").path())
@@ -153,7 +154,7 @@ fn leads_somewhere(document: &Path, link: &str) -> bool {
 /// The messages, charts, examples and forms of a release name these pages and sections, and cannot be changed any more.
 /// Each released alert also names its page in `runbooks`, which the tests of the alerts and of the releases keep.
 #[test]
-fn the_addresses_of_sections_that_have_moved_still_work() {
+fn old_links_to_sections_that_have_moved_still_work() {
     for link in [
         "../deploy/README.md",
         "account-state.md",

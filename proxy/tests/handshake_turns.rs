@@ -140,7 +140,7 @@ fn waiting_for_the_server_does_not_count_towards_the_handshake_timeout() {
 }
 
 #[test]
-fn nothing_is_signed_for_clients_that_have_left() {
+fn no_handshake_is_signed_for_clients_that_have_disconnected() {
     on_one_event_loop(async {
         let mut crowd = Crowd::new();
         for client in &crowd.clients[1..] {

@@ -19,7 +19,7 @@ use rustls::{
 
 const CLUSTER: &str = "mail/corp";
 
-/// An authority of members' certificates.
+/// A CA for members' certificates.
 struct Authority(Signer);
 
 impl Authority {
@@ -61,17 +61,17 @@ fn tls(identity: Identity, believed: &[&Authority]) -> PeerTls {
     peer_tls(identity, roots(believed), CLUSTER).unwrap()
 }
 
-/// The two ends of a connection, or what each says of it.
+/// The result of a handshake at both ends of a connection.
 struct Met {
     client: ClientConnection,
     server: ServerConnection,
     dialling: Result<(), PeerError>,
     accepting: Result<(), PeerError>,
-    /// Whether the dialling side's handshake was over before it heard of the refusal.
+    /// Whether the dialing side had completed its handshake before it received the rejection.
     dialling_was_done: bool,
 }
 
-/// What a side reads, until nothing more comes or something is wrong. Errors are told as a TLS stream tells them.
+/// Reads at one side until no more data arrives or an error occurs. Errors are reported as a TLS stream reports them.
 macro_rules! pump {
     ($from:ident, $to:ident, $outcome:ident) => {{
         let mut sent = Vec::new();
@@ -104,7 +104,7 @@ fn meet(client: &Arc<ClientConfig>, server: &Arc<ServerConfig>) -> Met {
     }
 }
 
-/// Dials `server` as `client`: what the dialling and the accepting side say.
+/// Connects to `server` as `client`, and returns the results of the dialing and the accepting side.
 fn say(client: &PeerTls, server: &PeerTls) -> (Result<(), PeerError>, Result<(), PeerError>) {
     let met = meet(&client.client, &server.server);
     (met.dialling, met.accepting)
@@ -119,7 +119,7 @@ const OTHER: &str = "this member's certificate does not carry its cluster's URI"
 const ENDED: &str = "this member's certificate has expired";
 
 #[test]
-fn members_meet_over_tls_1_3_and_never_resume() {
+fn members_connect_over_tls_1_3_and_never_resume() {
     let authority = Authority::new("one");
     let (one, other) = (tls(authority.member(), &[&authority]), tls(authority.member(), &[&authority]));
     for _ in 0..3 {
@@ -172,20 +172,20 @@ fn a_recorded_connection_cannot_be_replayed() {
 }
 
 #[test]
-fn another_authority_is_refused_by_either_side() {
+fn a_certificate_of_another_ca_is_rejected_by_either_side() {
     let (ours, theirs) = (Authority::new("one"), Authority::new("two"));
     let member = tls(ours.member(), &[&ours]);
     let stranger = tls(theirs.member(), &[&ours]);
     assert_eq!(say(&member, &stranger), (Err(PeerError::UnknownAuthority), refused(UNKNOWN)));
     assert_eq!(say(&stranger, &member), (refused(UNKNOWN), Err(PeerError::UnknownAuthority)));
-    // An authority that merely has the same name.
+    // A different CA that merely has the same name.
     let forged = tls(Authority::new("one").member(), &[&ours]);
     assert_eq!(say(&member, &forged).0, Err(PeerError::UnknownAuthority));
     assert_eq!(say(&forged, &member).1, Err(PeerError::UnknownAuthority));
 }
 
 #[test]
-fn the_dialling_side_hears_of_a_refusal_after_its_handshake() {
+fn the_dialing_side_learns_of_a_rejection_only_after_its_handshake() {
     let (ours, theirs) = (Authority::new("one"), Authority::new("two"));
     let met = meet(&tls(theirs.member(), &[&ours]).client, &tls(ours.member(), &[&ours]).server);
     assert!(met.dialling_was_done);
@@ -193,7 +193,7 @@ fn the_dialling_side_hears_of_a_refusal_after_its_handshake() {
 }
 
 #[test]
-fn another_cluster_of_the_same_authority_is_refused_by_either_side() {
+fn another_cluster_with_the_same_ca_is_rejected_by_either_side() {
     let authority = Authority::new("one");
     let member = tls(authority.member(), &[&authority]);
     for uris in [
@@ -231,18 +231,18 @@ fn a_certificate_that_has_expired_or_is_not_yet_valid_is_refused() {
 }
 
 #[test]
-fn members_that_trust_the_old_and_the_new_authority_meet_during_a_rotation() {
+fn members_that_trust_the_old_and_the_new_ca_connect_during_a_rotation() {
     let (old, new) = (Authority::new("one"), Authority::new("one"));
     let both = [&old, &new];
     let (of_old, of_new) = (tls(old.member(), &both), tls(new.member(), &both));
     assert_eq!(say(&of_old, &of_new), (Ok(()), Ok(())));
     assert_eq!(say(&of_new, &of_old), (Ok(()), Ok(())));
-    // A member that does not trust the new authority yet refuses its certificates. So rotate the authorities first,
-    // then the certificates.
+    // A member that does not trust the new CA yet rejects its certificates. So rotate the CAs first, then the
+    // certificates.
     let late = tls(old.member(), &[&old]);
     assert_eq!(say(&late, &of_new).0, Err(PeerError::UnknownAuthority));
     assert_eq!(say(&late, &of_old), (Ok(()), Ok(())));
-    // After the rotation, certificates of the old authority are refused.
+    // After the rotation, certificates of the old CA are rejected.
     let done = tls(new.member(), &[&new]);
     assert_eq!(say(&of_old, &done).1, Err(PeerError::UnknownAuthority));
 }
@@ -292,7 +292,7 @@ fn a_peer_without_a_certificate_is_refused() {
         .unwrap()
         .with_root_certificates(roots(&[&authority]))
         .with_no_client_auth();
-    // It verifies by host name, which no member has; so the member's side is looked at alone.
+    // This client verifies by host name, which no member's certificate has, so only the member's side is checked.
     let mut named = member.client.as_ref().clone();
     named.client_auth_cert_resolver = Arc::clone(&nameless.client_auth_cert_resolver);
     let met = meet(&Arc::new(named), &member.server);

@@ -41,7 +41,7 @@ impl Project {
 }
 
 #[test]
-fn a_new_version_reaches_charts_images_and_documents() {
+fn a_version_change_updates_charts_images_and_documents() {
     let project = Project::new();
     let registry = project.run("deploy/project.sh", &["registry"]);
     let image = |version: &str| format!("{}/bindproxy:{version}", registry.trim());
@@ -57,7 +57,7 @@ fn a_new_version_reaches_charts_images_and_documents() {
 }
 
 #[test]
-fn a_new_home_reaches_every_file() {
+fn moving_the_repository_and_registry_updates_every_file() {
     let project = Project::new();
     let old = ["repository", "registry"].map(|name| project.run("deploy/project.sh", &[name]).trim().to_owned());
     let new = ["https://git.example/acme/ldap", "registry.example/acme"];

@@ -1,4 +1,5 @@
-//! Imports run downwards only: in no folder do two files or folders need each other, directly or by way of others.
+//! Checks that imports have no cycles: within a folder, no two files or subfolders depend on each other, directly or
+//! indirectly.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -8,7 +9,7 @@ use std::path::Path;
 type Module = Vec<String>;
 
 #[test]
-fn no_file_needs_one_that_needs_it() {
+fn modules_have_no_import_cycles() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace");
     let crates = [
         ("proxy/src", 5),
@@ -30,7 +31,7 @@ fn no_file_needs_one_that_needs_it() {
 }
 
 #[test]
-fn a_circle_is_found_behind_a_declaration_of_tests_and_not_within_tests() {
+fn an_import_cycle_is_found_after_a_test_module_but_not_inside_one() {
     let circles_with = |text: &str| {
         let files = [("lower", text), ("upper", "use crate::lower::Item;")];
         circles(&files.map(|(name, text)| (vec![name.to_owned()], product_code(text))).into()).len()
@@ -41,7 +42,7 @@ fn a_circle_is_found_behind_a_declaration_of_tests_and_not_within_tests() {
 }
 
 #[test]
-fn within_the_core_one_name_means_one_type() {
+fn type_names_are_unique_within_the_core() {
     let mut files = BTreeMap::new();
     read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("core/src"), &mut Vec::new(), &mut files);
     let mut types = BTreeMap::new();
@@ -58,7 +59,7 @@ fn within_the_core_one_name_means_one_type() {
 
 /// `refusal/` logs whatever it builds or counts.
 #[test]
-fn only_the_module_of_refusals_can_refuse() {
+fn only_the_refusal_module_can_reject_a_request() {
     let mut files = BTreeMap::new();
     read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut Vec::new(), &mut files);
     for word in ["fault_response", "notice_of_disconnection", "CloseReason::", "bind_response("] {
@@ -134,7 +135,7 @@ fn named(code: &str, module: &Module) -> BTreeSet<Module> {
 }
 
 fn circles(files: &BTreeMap<Module, String>) -> Vec<String> {
-    // Of each file or folder, those beside it that it needs, and for whom.
+    // For each file or folder, the siblings that it depends on, and the module that causes each dependency.
     let mut needs: BTreeMap<Module, BTreeMap<Module, String>> = BTreeMap::new();
     for (module, code) in files {
         for target in named(code, module) {

@@ -121,7 +121,7 @@ impl Browser {
         panic!("the Tab key does not lead to {text:?} in\n{}", self.source());
     }
 
-    /// Shows the page in a window of this width, in the colours for light or dark surroundings.
+    /// Shows the page in a window of this width, in the light or dark color scheme.
     pub fn show(&self, width: u32, scheme: &str) {
         let size = json!({"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": true});
         self.command("Emulation.setDeviceMetricsOverride", &size);

@@ -1,4 +1,5 @@
-//! Keeps an oracle from going blind. Its excuses make it lenient on a slow machine, and with too many it would pass anything.
+//! Keeps a test oracle from checking too little. Its excuses (cases that it lets pass unchecked) make it lenient on a
+//! slow machine, and with too many of them it would pass anything.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -84,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_timed_run_must_judge_more_than_one_in_ci_and_a_replay_nothing() {
+    fn a_timed_run_must_judge_more_cases_than_a_ci_run_and_a_replay_needs_none() {
         let is_enough = |judged, excused| {
             let mut coverage = Coverage::default();
             coverage.add_judged(judged);

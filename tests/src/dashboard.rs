@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../charts/bindproxy-operator/files/dashboard.json");
-/// What stands for the chosen time and for the interval of a rate. Every test is over within it.
+/// The value substituted for the dashboard's time range and for the interval of a rate. Every test finishes within it.
 pub const WINDOW_SECONDS: u32 = 3600;
 
 #[derive(Debug)]
@@ -72,7 +72,7 @@ impl Query {
         self.expression.contains("bindproxy_operator_")
     }
 
-    /// Returns true if it has no result while all is well.
+    /// Returns true if the query has no result while everything is healthy.
     pub fn shows_only_faults(&self) -> bool {
         self.expression.ends_with("> 0")
     }

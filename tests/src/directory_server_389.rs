@@ -89,7 +89,7 @@ impl DirectoryServer389 {
         Self::create(true)
     }
 
-    /// Saves the seconds that `dscreate` takes for two RSA keys.
+    /// Starts without TLS, which saves the seconds that `dscreate` takes for two RSA keys.
     pub fn start_without_tls() -> Self {
         Self::create(false)
     }
@@ -139,16 +139,17 @@ impl DirectoryServer389 {
         self.modify("cn=config", &[(Change::Replace, "nsslapd-accesslog-logging-enabled", &[b"off"])]);
     }
 
-    /// Ends it at once.
+    /// Kills the server.
     pub fn stop(&mut self) {
         self.group.kill();
         wait::until_true("the end of 389 DS", PATIENCE, || self.endpoint().try_connect().is_err());
     }
 
-    /// Starts it again after [`DirectoryServer389::stop`], on the same ports, with what it knew.
+    /// Restarts the server after [`DirectoryServer389::stop`], on the same ports and with the same data.
     pub fn start_again(&mut self) {
         let root = self.scratch.join("root");
-        // Otherwise it would take the killed process for a running one, until init has reaped it.
+        // Remove the lock. Otherwise the server would mistake the killed process for a running one until init has
+        // reaped it.
         std::fs::remove_dir_all(root.join("run/lock/dirsrv/slapd-tests/server")).expect("remove the lock");
         self.group = Process::start(
             "ns-slapd",
@@ -185,7 +186,7 @@ impl DirectoryServer389 {
     /// becomes the entry with the same cn.
     pub fn trust_clients_of(&self, authority: &Authority) {
         let database = self.scratch.join("root/etc/dirsrv/slapd-tests");
-        // The server's user cannot read the authority's own directory.
+        // The server's user cannot read the CA's own folder.
         let certificate = database.join("clients-ca.pem");
         std::fs::copy(&authority.ca_file, &certificate).expect("copy the authority's certificate");
         process::run(

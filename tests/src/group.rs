@@ -14,7 +14,7 @@ pub fn rules(more: &str) -> String {
 
 pub struct Group {
     name: String,
-    /// The account that looks it up.
+    /// The account that looks the group up.
     pub reader: String,
 }
 
@@ -27,7 +27,7 @@ impl Group {
         Self { name: name.to_owned(), reader: slapd.add_user(name, "right") }
     }
 
-    /// Returns a client that has logged in as the reader.
+    /// Returns a client that has logged in as the account that looks the group up.
     pub fn client(&self, server: &Endpoint) -> Connection {
         let mut client = server.connect();
         assert_eq!(client.bind(&self.reader, "right"), 0);
@@ -43,7 +43,7 @@ impl Group {
         request::modify(&format!("cn={},{GROUPS}", self.name), &[(Change::Add, "memberUid", &[member.as_bytes()])])
     }
 
-    /// Returns the number of members that a client is told.
+    /// Returns the number of members that a client's lookup returns.
     pub fn members(&self, client: &mut Connection) -> usize {
         client.call(&self.lookup())[0].values("memberUid").len()
     }

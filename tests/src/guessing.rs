@@ -1,4 +1,4 @@
-//! A guesser and the owner of an account, each behind an application with an address of its own.
+//! An attacker and the user of an account, each behind an application with its own address.
 
 use std::net::Ipv4Addr;
 use std::ops::Range;
@@ -24,7 +24,7 @@ pub fn login_from(source: Ipv4Addr, front: &Endpoint, name: &str, password: &str
     front.connect_from(source).bind(name, password)
 }
 
-/// Logs in as somebody who types a refused password once more, after the pause that the soft lockout asks for.
+/// Logs in like a user who retypes a rejected password once, after the pause that soft lockout requires.
 pub fn try_twice(source: Ipv4Addr, front: &Endpoint, name: &str, password: &str) -> u32 {
     if login_from(source, front, name, password) == 0 {
         return 0;
@@ -66,8 +66,8 @@ pub fn assert_stopped(directory: &dyn TestDirectory, source: Ipv4Addr, front: &E
     assert!(!directory.locked(dn), "the directory has locked {dn}");
 }
 
-/// Asserts that guesses keep the right password out for `lock_time`, which the account's policy must have, and not for
-/// good.
+/// Asserts that after guesses the correct password is rejected for `lock_time`, which the account's policy must have,
+/// and not permanently.
 ///
 /// The clock starts before the first guess, so a busy machine cannot fail the test.
 pub fn stop_ends_with_the_lock_time(directory: &dyn TestDirectory, front: &Endpoint, dn: &str, lock_time: Duration) {
@@ -88,7 +88,7 @@ impl Site {
     pub fn start(settings: &Settings) -> Self {
         let site = Self { slapd: Slapd::start(settings) };
         site.set_policy(&[("pwdMaxFailure", "5"), ("pwdLockoutDuration", "1800"), ("pwdMustChange", "FALSE")]);
-        // A proxy believes that it can read accounts only once one of them shows a change of its password.
+        // A proxy concludes that it can read accounts only once one of them shows a password change.
         site.add_account("changed");
         site
     }
@@ -103,7 +103,7 @@ impl Site {
         self.slapd.add_user_with(user, RIGHT, &[("pwdChangedTime", &time_after(-3_600))])
     }
 
-    /// Adds an account whose owner has logged in at `front`, so that the proxy knows her password as good.
+    /// Adds an account whose user has logged in at `front`, so that the password is known-good to the proxy.
     pub fn add_known_account(&self, user: &str, front: &Endpoint) -> String {
         let dn = self.add_account(user);
         assert_eq!(login_from(OWNER, front, &dn, RIGHT), 0, "{dn}");

@@ -1,4 +1,4 @@
-//! The check of an idle timeout on a connection whose server echoes.
+//! Checks an idle timeout on a connection to an echo server.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;

@@ -14,7 +14,7 @@ use crate::{ports, scrape};
 pub struct Init {
     /// The working directory, and so the default of `--output`.
     pub folder: Scratch,
-    /// For the files that options name.
+    /// The folder for the files that options refer to.
     pub inputs: Scratch,
     listen: SocketAddr,
     admin: SocketAddr,

@@ -20,10 +20,10 @@ pub fn expired(slapd: &Slapd) -> String {
     format!("cp {} server.crt; cp {} server.key", certificate_file.display(), key_file.display())
 }
 
-/// What `openssl req -x509` makes, which most instructions on the web end with: an authority that signed itself.
+/// The script for a self-signed CA certificate, as created by `openssl req -x509`, which most tutorials recommend.
 pub const SELF_SIGNED: &str =
     "openssl req -x509 -newkey rsa:2048 -nodes -days 30 -subj /CN=ldap.corp.example -keyout server.key -out server.crt";
-/// Returns the script for a certificate that has signed itself, and is of version 1.
+/// Returns the script for a self-signed version 1 certificate.
 pub fn version_1() -> String {
     format!(
         "{REQUEST_VERSION_1} -newkey rsa:2048 -nodes -days 30 -subj /CN=ldap.corp.example -keyout server.key -out server.crt"

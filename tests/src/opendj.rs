@@ -1,4 +1,4 @@
-//! A real OpenDJ as its `setup` leaves it. `tests/directories/install.sh` fetches it.
+//! A real OpenDJ server with the defaults of its `setup` tool. `tests/directories/install.sh` downloads it.
 
 use std::net::SocketAddr;
 use std::process::Command;
@@ -24,12 +24,12 @@ pub struct OpenDj {
 }
 
 impl OpenDj {
-    /// Starts a server that has [`PEOPLE`], and whose default policy locks for good at the fifth failure.
+    /// Starts a server that has [`PEOPLE`], and whose default policy locks an account permanently at the fifth failure.
     pub fn start() -> Self {
         Self::with_accounts(0)
     }
 
-    /// Also imports so many accounts, from `uid=user0` on, which have no password.
+    /// Starts a server and also imports the given number of accounts without passwords, starting at `uid=user0`.
     pub fn with_accounts(accounts: usize) -> Self {
         let scratch = Scratch::new("opendj");
         process::run(Command::new("unzip").arg("-q").arg(fetched::installed("opendj")).arg("-d").arg(scratch.path()));
@@ -79,7 +79,7 @@ impl OpenDj {
         format!("uid={user},{PEOPLE}")
     }
 
-    /// Returns the DN.
+    /// Adds a user and returns its DN.
     pub fn add_user(&self, user: &str, password: &str, more: &[(&str, &str)]) -> String {
         let usual = [("objectClass", "inetOrgPerson"), ("cn", user), ("sn", user), ("userPassword", password)];
         front::add(&mut self.admin(), &Self::dn(user), &[&usual, more].concat());
@@ -131,7 +131,8 @@ impl OpenDj {
         !self.admin().values(dn, "pwdAccountLockedTime").is_empty()
     }
 
-    /// Sends the request of `manage-account clear-authentication-failure-times`, without the seconds that Java takes.
+    /// Sends the request of `manage-account clear-authentication-failure-times`, avoiding that Java tool's seconds of
+    /// startup time.
     pub fn unlock(&self, dn: &str) {
         const PASSWORD_POLICY_STATE: &str = "1.3.6.1.4.1.26027.1.6.1";
         const CLEAR_FAILURE_TIMES: i32 = 19;
@@ -152,7 +153,7 @@ impl OpenDj {
         );
     }
 
-    /// Takes the database away or gives it back, as `rebuild-index --rebuildAll` does while the server runs.
+    /// Takes the database offline or brings it back online, as `rebuild-index --rebuildAll` does while the server runs.
     pub fn set_online(&self, is_online: bool) {
         self.replace("ds-cfg-backend-id=userRoot,cn=Backends,cn=config", &[("ds-cfg-enabled", &is_online.to_string())]);
     }

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-/// Both lists, one package in a line, `#` starts a comment.
+/// The contents of both package lists: one package per line, and `#` starts a comment.
 pub const LIST: &str = concat!(include_str!("../packages.txt"), include_str!("../packages-slow.txt"));
 
-/// Panics with the command that installs them if one of `programs` (paths) is missing.
+/// Panics if one of `programs` (paths) is missing. The message gives the command that installs the packages.
 pub fn require(programs: &[&str]) {
     let missing: Vec<&str> = programs.iter().copied().filter(|program| !Path::new(program).exists()).collect();
     let packages: Vec<&str> =

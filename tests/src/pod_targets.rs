@@ -1,10 +1,10 @@
-//! What `kubernetes_sd_configs` with `role: pod` makes of pods, for a Prometheus that was built
-//! without it: one target for each port of each container, with the labels to choose by.
+//! Emulates `kubernetes_sd_configs` with `role: pod` for a Prometheus that was built without it: one target for each
+//! port of each container, with the labels used to select targets.
 
 use serde_json::{Map, Value, json};
 
-/// Targets in the form of `file_sd_configs`, of a list as `kubectl get pods -o json` prints it.
-/// A pod that has no address yet has no targets.
+/// Converts a pod list, as printed by `kubectl get pods -o json`, into targets for `file_sd_configs`. A pod that has no
+/// address yet has no targets.
 pub fn of(pods: &Value) -> Value {
     let mut targets = Vec::new();
     for pod in items(&pods["items"]) {
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_port_is_a_target_and_a_pod_without_an_address_none() {
+    fn each_port_is_a_target_and_a_pod_without_an_address_has_no_targets() {
         let pods = json!({"items": [
             {"metadata": {"name": "corp-0", "namespace": "mail", "labels": {"app.kubernetes.io/instance": "corp"}},
              "spec": {"containers": [{"name": "bindproxy", "ports": [

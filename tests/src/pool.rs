@@ -37,7 +37,7 @@ pub fn logged_in(endpoint: &Endpoint, dn: &str, password: &str, count: usize) ->
     rested((0..count).map(|_| crowd::log_in(endpoint, dn, password)).collect())
 }
 
-/// Returns the same without a login.
+/// Returns anonymous connections that have searched and then been idle for a while.
 pub fn anonymous(endpoint: &Endpoint, count: usize) -> Vec<Connection> {
     rested((0..count).map(|_| endpoint.connect()).collect())
 }
@@ -67,7 +67,7 @@ pub fn ask_slowly(
     exchange(connection, operation, controls, before_reading).0
 }
 
-/// Asks for the page after `cookie`, and replaces that by the next one.
+/// Requests the page after `cookie`, and replaces the cookie with the next one.
 pub fn page(connection: &mut Connection, search: &[u8], size: i32, cookie: &mut Vec<u8>, more: &[Vec<u8>]) -> Answer {
     let control = request::control(PAGED_RESULTS, true, Some(&request::page(size, cookie)));
     let (answer, result) = exchange(connection, search, &[more, &[control]].concat(), |_| {});
@@ -117,7 +117,7 @@ fn exchange(
     (Answer { entries, digest: digest.finish(), end }, result)
 }
 
-/// Runs both clients at the same time, asserts that they got the same, and returns it.
+/// Runs both clients at the same time, asserts that they got the same result, and returns that result.
 pub fn assert_same<T: Debug + PartialEq + Send>(
     directly: impl FnOnce() -> Vec<T> + Send,
     through_the_proxy: impl FnOnce() -> Vec<T>,

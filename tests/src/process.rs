@@ -1,4 +1,4 @@
-//! Child processes: one process group each, output to a file, ended when dropped.
+//! Child processes. Each has its own process group, writes its output to a file, and is killed when dropped.
 
 use std::fs::File;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -17,7 +17,7 @@ static LOGS: Mutex<Vec<(String, PathBuf)>> = Mutex::new(Vec::new());
 
 /// How many lines of each log a failing test shows.
 const SHOWN_LINES: usize = 15;
-/// And how much of each line.
+/// How many characters of each log line a failing test shows.
 const SHOWN_CHARACTERS: usize = 400;
 
 #[derive(Debug)]
@@ -68,7 +68,7 @@ impl Process {
         self.ended
     }
 
-    /// Waits until `ready` holds; panics with the log's end when the process ends before.
+    /// Waits until `ready` returns true. Panics with the end of the log if the process exits first.
     pub fn wait_until(&mut self, what: &str, limit: Duration, mut ready: impl FnMut() -> bool) {
         let name = self.name.clone();
         wait::until_true(&format!("{name}: {what}"), limit, || {
@@ -87,7 +87,7 @@ impl Process {
     /// Stops (SIGSTOP) every process of the group: a server that hangs with its sockets open.
     pub fn freeze(&self) {
         rustix::process::kill_process_group(pid(self.child.id()), Signal::STOP).expect("stop the process group");
-        // The other threads go on until one of them has taken the signal.
+        // The other threads keep running until one of them has received the signal.
         wait::until_true(&format!("{} to stand still", self.name), wait::PATIENCE, || self.are_threads_in(&['T', 'Z']));
     }
 
@@ -131,7 +131,7 @@ impl Process {
         self.memory_bytes("RssAnon:")
     }
 
-    /// The most that [`Process::resident_bytes`] ever was (`VmHWM`).
+    /// The peak value of [`Process::resident_bytes`] (`VmHWM`).
     pub fn peak_resident_bytes(&self) -> u64 {
         self.memory_bytes("VmHWM:")
     }
@@ -179,7 +179,7 @@ pub fn run(command: &mut Command) -> String {
     output
 }
 
-/// Runs `command` to its end; its exit status, and what it wrote on both outputs.
+/// Runs `command` to completion, and returns its exit status, standard output, and standard error.
 pub fn outcome(command: &mut Command) -> (ExitStatus, String) {
     let output = command
         .stdin(Stdio::null())

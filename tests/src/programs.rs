@@ -1,7 +1,7 @@
-//! The project's programs, as the sources are now.
+//! Builds the project's programs from the current sources.
 //!
-//! They belong to other packages, so `cargo test --test openldap` does not build them, and would test those from before
-//! the last edit.
+//! The programs belong to other packages, so `cargo test --test openldap` does not build them, and would otherwise test
+//! outdated binaries.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 
 use crate::{process, reaper};
 
-/// Names another proxy to test.
+/// The environment variable that selects a different proxy binary to test.
 const PROXY_VARIABLE: &str = "BINDPROXY_BIN";
 
 /// Returns the path of the proxy under test.
@@ -39,7 +39,8 @@ fn current(name: &str) -> PathBuf {
     };
     process::run(&mut build_command(Path::new(&cargo), name, folder));
 
-    // Another build can replace the program while this suite runs. A hard link keeps the one with which it began.
+    // Another build can replace the program while this suite runs. A hard link keeps the binary that the suite started
+    // with.
     let kept = folder.join("under-test").join(std::process::id().to_string());
     std::fs::create_dir_all(&kept).expect("make the folder for the programs under test");
     reaper::remove_directory(&kept);
@@ -68,7 +69,7 @@ fn build_command(cargo: &Path, name: &str, folder: &Path) -> Command {
     }
     command.arg("--target-dir").arg(target_folder);
 
-    // `.ci/test` gives this variable to the test alone. Some libraries would be built again for it.
+    // `.ci/test` sets this variable only for running the test. Passing it to the build would rebuild some libraries.
     match option_env!("RUSTC_BOOTSTRAP") {
         Some(value) => command.env("RUSTC_BOOTSTRAP", value),
         None => command.env_remove("RUSTC_BOOTSTRAP"),

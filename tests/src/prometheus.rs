@@ -1,4 +1,4 @@
-//! A Prometheus of Debian that scrapes pods as the PodMonitors say, and evaluates rules.
+//! Debian's Prometheus, which scrapes pods as the PodMonitors specify, and evaluates rules.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,7 +14,7 @@ use crate::{packages, pod_targets, ports, scrape};
 const PROGRAM: &str = "/usr/bin/prometheus";
 const TARGETS: &str = "targets.json";
 
-/// Its configuration, with `$targets`, `$interval` and `$rules`.
+/// The configuration template, with the placeholders `$targets`, `$interval` and `$rules`.
 pub const CONFIGURATION: &str = include_str!("../tests/alerts/scrape.yaml");
 
 #[derive(Debug)]
@@ -32,8 +32,7 @@ pub struct Sample {
 }
 
 impl Prometheus {
-    /// Starts one that scrapes nothing yet and evaluates `rules` (texts of rule files) every
-    /// second.
+    /// Starts a Prometheus that scrapes nothing yet and evaluates `rules` (texts of rule files) every second.
     pub fn start(rules: &[String]) -> Self {
         let scratch = Scratch::new("prometheus");
         for (index, rules) in rules.iter().enumerate() {
@@ -43,7 +42,7 @@ impl Prometheus {
         Self::configured(&configuration(), scratch)
     }
 
-    /// Starts one with this configuration. `scratch` has the files that it names.
+    /// Starts a Prometheus with this configuration. `scratch` contains the files that the configuration refers to.
     pub fn configured(configuration: &str, scratch: Scratch) -> Self {
         packages::require(&[PROGRAM]);
         scratch.write("prometheus.yaml", configuration);
@@ -66,8 +65,7 @@ impl Prometheus {
         self.address
     }
 
-    /// Has it scrape these pods, a list as `kubectl get pods -A -o json` prints it, instead of the
-    /// ones before.
+    /// Replaces the scraped pods with this list, in the format of `kubectl get pods -A -o json`.
     pub fn set_pods(&self, pods: &Value) {
         let new = self.scratch.write("targets.new", pod_targets::of(pods).to_string());
         std::fs::rename(new, self.scratch.join(TARGETS)).expect("replace the list of targets");
@@ -102,8 +100,7 @@ impl Prometheus {
         alerts.iter().filter(|alert| alert["state"] == "firing").map(|alert| strings(&alert["labels"])).collect()
     }
 
-    /// Each rule by name with the error of its last evaluation; `None` while one was not yet
-    /// evaluated.
+    /// Returns the error of each rule's last evaluation, by rule name, or `None` until all rules have been evaluated.
     pub fn rule_errors(&self) -> Option<BTreeMap<String, String>> {
         let answer = self.ask("/api/v1/rules");
         let groups = answer["data"]["groups"].as_array().expect("groups");

@@ -16,11 +16,11 @@ pub use crate::programs::proxy as binary;
 use crate::scratch::Scratch;
 use crate::{ports, scrape, wait};
 
-/// If this is `1`, no proxy is started, and clients connect to its first upstream instead. What a suite expects of the
+/// If this is `1`, no proxy is started, and clients connect to the first upstream instead. What a suite expects of the
 /// directory must then still hold, and what it expects of the proxy must fail.
 const DIRECT_VARIABLE: &str = "BINDPROXY_TESTS_DIRECT";
 
-/// Makes a debug build wait for each read of an account as long as for a request, and not just half a second.
+/// Makes a debug build wait for each account read for the full request timeout, instead of half a second.
 pub const PATIENT_READS_VARIABLE: &str = "BINDPROXY_TESTS_PATIENT_READS";
 
 /// Fields of `upstreamPolicy` with long timeouts, for a test that counts attempts and must not fail on a busy machine.
@@ -134,13 +134,13 @@ impl Configuration {
         self
     }
 
-    /// Adds fields to `serverTLS`; `{ca}` stands for the authority's file.
+    /// Adds fields to `serverTLS`; `{ca}` stands for the CA's file.
     pub fn server_tls(mut self, fields: &str) -> Self {
         self.server_tls = fields.to_owned();
         self
     }
 
-    /// Presents this certificate to clients, instead of one from the proxy's own authority.
+    /// Presents this certificate to clients, instead of one from the proxy's own CA.
     pub fn certificate(mut self, identity: &Identity) -> Self {
         self.certificate = Some(identity.clone());
         self
@@ -169,7 +169,7 @@ impl Configuration {
         self
     }
 
-    /// Sets the lead of the proxy's wall clock, in seconds. Needs the package libfaketime.
+    /// Sets how many seconds the proxy's wall clock runs ahead. Needs the package libfaketime.
     pub fn clock_lead(mut self, seconds: i32) -> Self {
         self.clock_lead = seconds;
         self
@@ -275,7 +275,7 @@ impl Proxy {
         if self.process.is_some() { endpoint } else { self.configuration.upstreams[0].endpoint.clone() }
     }
 
-    /// Returns the authority that signed the proxy's certificate.
+    /// Returns the CA that signed the proxy's certificate.
     pub fn authority(&self) -> &Authority {
         &self.authority
     }
@@ -366,7 +366,7 @@ impl Proxy {
         self.process.as_mut().expect("the suite needs a proxy").wait(limit)
     }
 
-    /// Stops the proxy in order, and starts it again at the same ports.
+    /// Stops the proxy gracefully, and starts it again at the same ports.
     pub fn restart(&mut self) {
         self.terminate();
         assert_eq!(self.wait(Duration::from_secs(60)).code(), Some(0));

@@ -1,4 +1,4 @@
-//! A proxy that reads the state of accounts, and what it says about them.
+//! A proxy with account state tracking, and helpers to query its reports about accounts.
 
 use std::process::Command;
 
@@ -23,7 +23,7 @@ impl Reading {
         Self::with(directory, reader, password, &[])
     }
 
-    /// `sections` are further ones of the configuration, with their fields.
+    /// `sections` are additional configuration sections, with their fields.
     pub fn with(directory: &dyn TestDirectory, reader: &str, password: &str, sections: &[(&str, &str)]) -> Self {
         Self::before(&directory.endpoint(), reader, password, sections)
     }
@@ -77,7 +77,7 @@ impl Reading {
         self.upstream(0)["lockout"].clone()
     }
 
-    /// Sends so many different wrong passwords.
+    /// Sends the given number of different incorrect passwords.
     pub fn guess(&self, name: &str, guesses: usize) {
         for guess in 0..guesses {
             assert_eq!(login(&self.proxy.endpoint(), name, &format!("guess {guess} for {name:?}")), 49, "{name:?}");

@@ -1,4 +1,5 @@
-//! The backend behind `{SASL}` passwords. The real saslauthd only passes the question on, so this stands for both.
+//! A fake backend for `{SASL}` passwords. The real saslauthd only forwards requests to a backend, so this replaces
+//! both.
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixListener;
@@ -10,7 +11,7 @@ pub fn start(socket: &Path, mut is_right: impl FnMut(&[u8]) -> bool + Send + 'st
     let listener = UnixListener::bind(socket).expect("listen on a socket");
     thread::spawn(move || {
         for mut client in listener.incoming().flatten() {
-            // Four strings, each after its length.
+            // The request consists of four length-prefixed strings.
             let [_, password, _, _] = [(); 4].map(|()| {
                 let mut length = [0; 2];
                 client.read_exact(&mut length).expect("a length");

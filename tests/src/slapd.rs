@@ -18,7 +18,7 @@ use crate::{packages, ports};
 
 pub const SUFFIX: &str = "dc=example,dc=org";
 pub const PEOPLE: &str = "ou=people,dc=example,dc=org";
-/// The root DN; it stands outside the password policy.
+/// The root DN, which is exempt from the password policy.
 pub const ADMIN: &str = "cn=admin,dc=example,dc=org";
 pub const ADMIN_PASSWORD: &str = "admin-password";
 
@@ -48,7 +48,7 @@ pub struct Settings {
     pub access: Vec<String>,
     /// Entries that match this filter cannot log in. slapd has no other way to disable an account.
     pub disabled: Option<&'static str>,
-    /// The lead of its clock, in seconds. Needs the package libfaketime.
+    /// How many seconds the server's clock runs ahead. Needs the package libfaketime.
     pub clock_lead: i32,
     /// Lines of `slapd.conf` that do not belong to the database.
     pub global: &'static str,
@@ -56,20 +56,20 @@ pub struct Settings {
     pub after_database: String,
     /// The provider side of syncrepl (RFC 4533).
     pub provides_sync: bool,
-    /// The overlay sssvlv: sorting and virtual list views. It keeps an unfinished one until its connection ends, at
-    /// most 5 for a connection and 8 in all.
+    /// The overlay sssvlv: sorting and virtual list views. It keeps an unfinished view until the connection ends, with
+    /// at most 5 views per connection and 8 in total.
     pub sorts: bool,
-    /// Replaces that limit of 8.
+    /// Overrides the sssvlv overlay's total limit of 8 unfinished views.
     pub most_views: Option<u32>,
     /// The overlay otp: a one-time code follows the password of accounts that have a token.
     pub checks_codes: bool,
     /// Copies the accounts of this provider every few seconds.
     pub follows: Option<Endpoint>,
-    /// `sync_use_subentry`: keeps the `contextCSN` of that copy in `cn=ldapsync`.
+    /// `sync_use_subentry`: keeps the `contextCSN` of the replicated data in `cn=ldapsync`.
     pub has_sync_subentry: bool,
-    /// `updateref`: answers a write with a referral to that provider.
+    /// `updateref`: answers a write with a referral to the provider.
     pub refers_writes: bool,
-    /// `ppolicy_forward_updates`: only that provider writes the failed binds.
+    /// `ppolicy_forward_updates`: only the provider records the failed binds.
     pub forwards_failures: bool,
     /// The socket at which `{SASL}` passwords are checked. Needs root.
     pub saslauthd: Option<PathBuf>,
@@ -87,7 +87,7 @@ pub struct Settings {
     pub evidence: Evidence,
 }
 
-/// How the server tells what it was asked.
+/// How a test finds out which requests the server received.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Evidence {
     #[default]
@@ -102,7 +102,7 @@ pub enum SecondSuffix {
     #[default]
     None,
     Empty,
-    /// It has [`GUEST`], whose password is `right`.
+    /// The second database contains [`GUEST`], whose password is `right`.
     Filled,
 }
 
@@ -173,18 +173,18 @@ impl Slapd {
         process::run(add.arg(self.scratch.join("seed.ldif")));
     }
 
-    /// Ends it at once: connecting is refused from then on.
+    /// Stops the server immediately, so that connections are refused.
     pub fn stop(&mut self) {
         self.process.kill();
     }
 
-    /// Starts it again after [`Slapd::stop`], on the same ports, with what it knew; its log goes on.
+    /// Restarts the server after [`Slapd::stop`], with the same ports, data, and log file.
     pub fn start_again(&mut self) {
         self.process =
             launch(&self.scratch, [self.address, self.secure_address], self.everywhere, self.clock_lead, self.evidence);
     }
 
-    /// Starts it anew without any entry, as a replica that was rebuilt.
+    /// Restarts the server without any entries, like a rebuilt replica.
     pub fn rebuild(&mut self) {
         self.stop();
         std::fs::rename(self.scratch.join("db"), self.scratch.join("former-db")).expect("put the database aside");
@@ -192,7 +192,7 @@ impl Slapd {
         self.start_again();
     }
 
-    /// Starts it anew with the database that it had before [`Slapd::rebuild`].
+    /// Restarts the server with the database that it had before [`Slapd::rebuild`].
     pub fn restore(&mut self) {
         self.stop();
         std::fs::remove_dir_all(self.scratch.join("db")).expect("remove the database");
@@ -200,18 +200,18 @@ impl Slapd {
         self.start_again();
     }
 
-    /// Starts it anew with other settings, and with the entries that it has.
+    /// Restarts the server with other settings, keeping its entries.
     pub fn reconfigure(&mut self, settings: &Settings) {
         self.scratch.write(OPENSSL_CONFIGURATION, settings.tls.openssl_configuration());
         self.restart_with(&configuration(self.scratch.path(), settings));
     }
 
-    /// Starts it anew as the server of another directory, without any entry.
+    /// Restarts the server with a different suffix and without any entries.
     pub fn change_suffix(&mut self, suffix: &str) {
         self.restart_with(&configuration(self.scratch.path(), &Settings::default()).replace(SUFFIX, suffix));
     }
 
-    /// Restarts it as a proxy for a server that is down. `global` is as in [`Settings`].
+    /// Restarts the server as a proxy for another server that is down. `global` is as in [`Settings`].
     pub fn lose_link(&mut self, global: &'static str) {
         let usual = configuration(self.scratch.path(), &Settings { global, ..Settings::default() });
         let (common, _) = usual.split_once("database mdb").expect("a database");
@@ -243,7 +243,7 @@ impl Slapd {
         Endpoint::unix(&self.scratch.join("ldapi"))
     }
 
-    /// The authority that signed the server's certificate, and whose clients it trusts.
+    /// The CA that signed the server's certificate. The server also trusts client certificates from this CA.
     pub fn authority(&self) -> &Authority {
         &self.authority
     }
@@ -308,7 +308,7 @@ impl Slapd {
         self.values(dn, "pwdFailureTime").len()
     }
 
-    /// Returns whether the account has a lock, and waits until the server goes by it.
+    /// Returns whether the account is locked, and waits until the server enforces the lockout.
     ///
     /// slapd lets the right password in if the lock is dated in a second that began only a few milliseconds ago.
     /// Apparently it compares that date with the kernel's coarse clock, which still shows the second before.
@@ -329,7 +329,8 @@ impl Slapd {
         self.process.log().lines().filter(|logged| logged.ends_with(&line)).count()
     }
 
-    /// Those of [`Self::binds`] that got 49. Unlike [`Self::failures`], no success clears them.
+    /// Returns how many of [`Self::binds`] got result code 49. Unlike [`Self::failures`], a success does not clear
+    /// them.
     pub fn refused_binds(&self, dn: &str) -> usize {
         let (log, bind) = (self.log(), format!(" BIND dn=\"{dn}\" method=128"));
         let operations = log.lines().filter_map(|line| Some(line.strip_suffix(&bind)?.split_once("conn=")?.1));

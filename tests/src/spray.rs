@@ -11,7 +11,7 @@ use crate::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
 use crate::wait::{self, PATIENCE};
 
 pub const GUESSES: [&str; 5] = ["Winter2026!", "Summer2026!", "Welcome-1", "Example-2026", "Passw0rd!"];
-/// The accounts that have the first guess. The last three have never logged in through a proxy.
+/// The accounts whose password is the first guess. The last three have never logged in through a proxy.
 pub const GUESSED: [usize; 6] = [100, 151, 200, 102, 150, 201];
 const ACCOUNTS: usize = 300;
 
@@ -32,18 +32,18 @@ impl Site {
         };
         let slapd = Slapd::start(&Settings { entries: (0..ACCOUNTS).map(entry).collect(), ..settings });
         slapd.modify(&format!("cn=default,ou=policies,{SUFFIX}"), &[(Change::Replace, "pwdMaxFailure", &[b"5"])]);
-        // A proxy believes that it can read accounts only once one of them shows a change of its password.
+        // A proxy considers accounts readable only once one of them shows a password change.
         slapd.add_user("changed", "right");
         Self { slapd }
     }
 
-    /// Lets two thirds of the owners log in. `send` makes logins in their order, and tells which succeeded.
+    /// Logs in two thirds of the users. `send` performs the logins in order, and returns which succeeded.
     pub fn work(&self, send: impl Fn(&[Login]) -> Vec<bool>) {
         let known: Vec<Login> = (0..ACCOUNTS).filter(|number| !is_newcomer(*number)).map(own).collect();
         assert_eq!(send(&known), vec![true; known.len()]);
     }
 
-    /// Tries each guess for all names. Returns the DNs of the accounts that it entered.
+    /// Tries each guess for all names. Returns the DNs of the accounts for which a guess succeeded.
     pub fn spray(&self, send: impl Fn(&[Login]) -> Vec<bool>) -> BTreeSet<String> {
         let mut entered = BTreeSet::new();
         for guess in GUESSES {
@@ -53,17 +53,19 @@ impl Site {
         entered
     }
 
-    /// Sprays through proxies that refuse and have the soft lockout, of which `members` count. Asserts what reaches slapd
-    /// and who is kept out.
+    /// Sprays through proxies that reject sprayed passwords and have soft lockout. `members` is the number of proxies
+    /// that count failures. Asserts which binds reach slapd and who cannot log in.
     pub fn withstands(&self, members: usize, send: impl Fn(&[Login]) -> Vec<bool>) {
         let tried = 10 * members;
-        // Dovecot reorders the logins that it gets at once, so the names that make a password sprayed go ahead.
+        // Dovecot reorders concurrent logins, so first send the names that cause a password to be classified as
+        // sprayed.
         let entered = self.spray(|logins| [send(&logins[..tried]), send(&logins[tried..])].concat());
         assert_eq!(entered, GUESSED[..3].iter().copied().map(dn).collect(), "a last good password is forwarded");
         let logged = binds(&self.slapd);
         let failed_binds = |number| logged.iter().filter(|(name, code)| *code == 49 && *name == dn(number)).count();
         for number in 0..ACCOUNTS {
-            // The sprayed passwords are refused only for the accounts without a login. The others have their budget.
+            // Sprayed passwords are rejected only for accounts that have never logged in. The other accounts use their
+            // failure budget.
             let expected = match number {
                 _ if !is_newcomer(number) => 2..=2,
                 _ if number < tried => 0..=2,
@@ -106,7 +108,7 @@ fn is_newcomer(number: usize) -> bool {
     number.is_multiple_of(3)
 }
 
-/// Returns a way to send logins that takes these proxies in turn.
+/// Returns a function that sends logins to these proxies in turn.
 pub fn through(proxies: &[Endpoint]) -> impl Fn(&[Login]) -> Vec<bool> {
     move |logins| {
         let mut clients: Vec<_> = proxies.iter().map(Endpoint::connect).collect();

@@ -7,9 +7,9 @@ use crate::ldap::{Endpoint, Frame};
 use crate::request;
 use crate::test_directory::TestDirectory;
 
-/// How often the device tries.
+/// The number of attempts that the device makes.
 pub const ATTEMPTS: usize = 20;
-/// Over how many connections at a time.
+/// The number of concurrent connections that the device uses.
 pub const CONNECTIONS: usize = 8;
 
 /// Binds [`ATTEMPTS`] times over [`CONNECTIONS`] connections that start in the same moment; returns
@@ -51,8 +51,8 @@ pub fn try_login(front: &Endpoint, name: &str, password: &str) -> Option<u32> {
     front.try_connect().ok()?.try_bind(name, password)
 }
 
-/// However often the device tries, the directory counts one
-/// failure, and the owner logs in before, meanwhile and afterwards.
+/// However often the device tries, the directory counts one failure, and the user logs in before, meanwhile and
+/// afterwards.
 ///
 /// `name` has the password `right`; `stale` was never its password.
 pub fn one_stale_password_counts_once(
@@ -83,8 +83,8 @@ pub fn one_stale_password_counts_once(
     assert!(!directory.locked(name));
 }
 
-/// Binds three times with the same name and password: each time the directory is asked, and the
-/// client is told `code`.
+/// Binds three times with the same name and password: each bind must reach the directory, and the client must get
+/// `code`.
 pub fn never_from_the_cache(directory: &dyn TestDirectory, front: &Endpoint, name: &str, password: &str, code: u32) {
     for attempt in 1..=3 {
         let before = directory.binds(name);
@@ -94,8 +94,8 @@ pub fn never_from_the_cache(directory: &dyn TestDirectory, front: &Endpoint, nam
     }
 }
 
-/// Binds three times with the same name and password: the directory is asked the first time only,
-/// and the client is told the same each time. Returns the answer.
+/// Binds three times with the same name and password. Only the first bind may reach the directory, and the client must
+/// get the same answer each time. Returns the answer.
 pub fn cached(directory: &dyn TestDirectory, front: &Endpoint, name: &str, password: &str) -> Frame {
     let before = directory.binds(name);
     let first = front.connect().ask(&request::bind(name, password));

@@ -16,7 +16,7 @@ pub trait Served: Sync {
     fn start_tls(&self) -> Endpoint;
 }
 
-/// A real directory. It is the oracle of a suite: tests check the proxy's promises against its counters and its log.
+/// A real directory. It is the oracle of a suite: tests check the proxy's guarantees against its counters and its log.
 pub trait TestDirectory: Served {
     /// Returns a connection bound as the administrator.
     fn admin(&self) -> Connection;
@@ -58,7 +58,7 @@ pub trait TestDirectory: Served {
     }
 }
 
-/// Wrong binds that lock an account, at every directory.
+/// The number of failed binds that locks an account, in every test directory.
 pub const MAX_FAILURES: usize = 3;
 
 /// Each directory has these methods itself, so that its own suites need no trait.

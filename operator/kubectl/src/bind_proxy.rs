@@ -1,4 +1,4 @@
-//! The parts of a BindProxy that people ask for, as text.
+//! Formats the status, conditions, and CAs of a BindProxy as text.
 
 use std::fmt::Write as _;
 
@@ -70,7 +70,7 @@ pub struct Sidecar {
 }
 
 impl Status {
-    /// Returns the sidecar, unless it is that of an earlier spec.
+    /// Returns the sidecar from the status, unless it was built for an earlier spec.
     pub fn current_sidecar(&self, bind_proxy: &BindProxy) -> Option<&Sidecar> {
         let accepted = self.conditions.iter().find(|it| it.type_ == "Accepted" && it.status == "True")?;
         self.sidecar.as_ref().filter(|_| accepted.observed_generation == bind_proxy.metadata.generation)
@@ -79,7 +79,7 @@ impl Status {
 
 pub struct Conditions {
     pub text: String,
-    /// False if a condition needs a correction.
+    /// False if any condition reports a problem that the user must fix.
     pub is_good: bool,
 }
 
@@ -96,8 +96,9 @@ fn ready_condition(bind_proxy: &BindProxy) -> Option<&Condition> {
     bind_proxy.status.as_ref()?.conditions.iter().find(|condition| condition.type_ == "Ready")
 }
 
-/// Describes each BindProxy in a line, and below it the last week, or why it is not ready, and then its other false
-/// conditions and its URLs. During an outage, a BindProxy is ready although no login works.
+/// Prints one line for each BindProxy, followed by a summary of the last week (or the reason why it is not ready), its
+/// other false conditions, and its URLs. The other conditions matter because a BindProxy stays ready during a directory
+/// outage, when no login works.
 pub fn status(bind_proxies: &[(BindProxy, Option<String>)]) -> String {
     let name = |one: &BindProxy| format!("{}/{}", one.namespace().unwrap_or_default(), one.name_any());
     let width = bind_proxies.iter().map(|(one, _)| name(one).len()).max().unwrap_or_default();
@@ -173,14 +174,15 @@ fn is_problem(condition: &Condition) -> bool {
         && (condition.type_ != "Progressing" || ["Stalled", "SidecarOutdated"].contains(&condition.reason.as_str()))
 }
 
-/// `Available` stays true without one pod. Outside a rollout, nothing else says why that one is missing or held back.
+/// `Available` stays true when a single pod is missing. Outside a rollout, no other condition explains why that pod is
+/// missing or kept unready.
 fn is_only_explanation(condition: &Condition, all: &[Condition]) -> bool {
     let Some(why) = pod_remarks(&condition.message) else { return false };
     condition.type_ == "Available" && !all.iter().any(|other| is_problem(other) && other.message.contains(why))
 }
 
-/// Returns true if the condition is false only because a new pod, which serves already, has not found all others yet.
-/// `Ready` then repeats the message of `PeersConnected`.
+/// Returns true if the condition is false only because a new pod, which already serves clients, has not found all its
+/// peers yet. `Ready` then repeats the message of `PeersConnected`.
 fn waits_for_new_pod(condition: &Condition, bind_proxy: &BindProxy) -> bool {
     let Some(status) = &bind_proxy.status else { return false };
     let mut all = status.conditions.iter();
@@ -251,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn each_bind_proxy_has_a_line_and_a_reason_if_it_is_not_ready() {
+    fn status_shows_one_line_per_bind_proxy_and_the_reason_if_it_is_not_ready() {
         let good = json!({
             "readyReplicas": 3, "upstreamSummary": "2/2", "replicas": 3,
             "conditions": [condition("Ready", "True", "Ready", "")],
@@ -274,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_pod_that_looks_for_the_others_is_a_warning_and_a_partition_a_failure() {
+    fn a_pod_that_is_still_joining_is_a_warning_but_a_partition_is_a_failure() {
         let apart = "corp-0 is not connected to corp-1";
         for (reason, message, is_good) in
             [("Joining", apart, true), ("Partitioned", apart, false), ("Joining", "only one of 2 pods is ready", false)]
@@ -290,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn the_counts_of_peers_decide_whether_joining_is_a_failure() {
+    fn the_peer_counts_determine_whether_a_joining_pod_is_a_failure() {
         for (ready, expected, alive, is_good) in [(3, 3, 2, true), (1, 1, 1, false), (0, 3, 2, false)] {
             let status = json!({
                 "readyReplicas": ready, "peers": {"expected": expected, "alive": alive},
@@ -301,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn the_trouble_of_one_pod_is_shown_once() {
+    fn a_problem_with_a_single_pod_is_shown_once() {
         for (reason, message) in [("Complete", "no rollout"), ("Stalled", "1 is updated; corp-2: held back")] {
             let all = [
                 condition("Available", "True", "PodsReady", "2 of 3 pods are ready; corp-2: held back"),
@@ -330,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn a_condition_that_needs_a_correction_has_its_message() {
+    fn a_failing_condition_is_shown_with_its_message() {
         let status = json!({"conditions": [
             condition("Accepted", "True", "Accepted", "the spec is valid"),
             condition("Progressing", "False", "Complete", "all pods are new"),
@@ -349,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_the_operator_has_not_seen_is_not_ready() {
+    fn a_bind_proxy_is_not_ready_until_the_operator_has_observed_its_latest_spec() {
         let mut ready = condition("Ready", "True", "Ready", "");
         ready["observedGeneration"] = 1.into();
         let mut corp = bind_proxy("corp", json!({"conditions": [ready]}));

@@ -1,4 +1,4 @@
-//! What a bug report needs, as one text file that people can read before they send it.
+//! Collects diagnostics for a bug report in one text file, which the user can review before sending it.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,4 @@
-//! The cluster of the kubeconfig: finds BindProxies and their pods, and asks a pod through a port-forward.
+//! Access to the Kubernetes cluster: finds BindProxies and their pods, and queries a pod through a port-forward.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -104,7 +104,7 @@ impl Cluster {
                 self.namespace
             );
         }
-        // A network policy may separate the operator's member from the sidecars, which serve the logins.
+        // Prefer the sidecars, which serve the logins: a network policy may isolate the operator's member from them.
         pods.sort_by_key(|pod| (!is_ready(pod), is_member(pod)));
         Ok(pods)
     }

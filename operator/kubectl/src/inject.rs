@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_deployment_sleeps_and_a_cron_job_is_patched_in_its_job_template() {
+    fn only_a_deployment_gets_a_sleep_hook_and_a_cron_job_is_patched_in_its_job_template() {
         let template = &patch(&wiki("Sidecar", "True", 2), &InjectArgs::default(), &[]).unwrap()["spec"]["template"];
         assert_eq!(template["metadata"]["labels"], json!({"bindproxy.io/sidecar": "wiki"}));
         assert_eq!(template["spec"]["initContainers"][0]["lifecycle"]["preStop"]["sleep"]["seconds"], 15);
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn the_secrets_of_the_service_account_are_listed_only_beside_those_of_the_sidecar() {
+    fn inherited_pull_secrets_are_listed_only_if_the_sidecar_has_pull_secrets() {
         let secrets = |bind_proxy: &BindProxy| {
             let inherited = ["own".to_owned(), "shared".to_owned()];
             let patch = patch(bind_proxy, &InjectArgs::default(), &inherited).unwrap();
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn no_patch_is_printed_for_another_mode_a_rejected_spec_or_a_change_that_the_operator_has_not_seen() {
+    fn no_patch_is_printed_for_another_mode_a_rejected_spec_or_an_unobserved_spec() {
         for bind_proxy in [wiki("StatefulSet", "True", 2), wiki("Sidecar", "False", 2), wiki("Sidecar", "True", 1)] {
             assert!(patch(&bind_proxy, &InjectArgs::default(), &[]).is_err());
         }

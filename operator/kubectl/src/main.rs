@@ -1,4 +1,4 @@
-//! `kubectl bindproxy`: asks the pods of a BindProxy, through the API server.
+//! `kubectl bindproxy`: queries the pods of a BindProxy through the API server.
 
 use std::io::{self, Write as _};
 use std::path::PathBuf;
@@ -229,7 +229,8 @@ async fn last_week(cluster: &Cluster, bind_proxy: &BindProxy) -> Option<String> 
 
 async fn bypass(cluster: &Cluster, name: Option<&str>, length: Duration) -> anyhow::Result<bool> {
     let pods = cluster.pods(name).await?;
-    // The pod that is asked does not know of one from which it has been cut off for long.
+    // Expect an answer from every ready pod, because the queried pod no longer knows about a peer that has long been
+    // unreachable.
     let expected = pods.iter().filter(|pod| cluster::is_ready(pod)).map(|pod| pod.name_any()).collect();
     let answer = cluster.ask_any(&pods, &Verb::Bypass { length, expected }, Form::Text).await?;
     print(&in_terms_of_spec(&answer.text), answer.is_good)

@@ -1,4 +1,5 @@
-//! Removes names of users from logs. They contain names with `logging.redactDNs: false`, and in messages of directories.
+//! Removes user names from logs. Logs contain names with `logging.redactDNs: false`, and in error messages from the
+//! directory.
 
 use serde_json::Value;
 
@@ -16,8 +17,8 @@ fn line(line: &str) -> String {
             value.to_string()
         }
         Ok(_) | Err(_) => match line.split_once(" name=") {
-            // A name may contain spaces, so the whole rest of the line goes. A short hash, which begins with `~`,
-            // stays.
+            // A name may contain spaces, so the rest of the line is redacted. A short hash, which begins with `~`, is
+            // kept.
             Some((before, name)) if !name.starts_with('~') => format!("{} name={REDACTED}", without_names(before)),
             Some(_) | None => without_names(line),
         },

@@ -74,7 +74,7 @@ impl Default for Cache {
             ttl_seconds: proxy.ttl_seconds.0.cast_signed(),
             max_ttl_seconds: proxy.max_ttl_seconds.0.cast_signed(),
             first_ttl_seconds: proxy.first_ttl_seconds.0.cast_signed(),
-            // Less than without Kubernetes: the memory limit of the pods follows from it.
+            // Lower than the default outside Kubernetes, because the pods' memory limit is derived from this value.
             max_entries: 100_000,
             key_secret_ref: None,
             previous_key_secret_ref: None,

@@ -41,7 +41,8 @@ pub fn crd() -> anyhow::Result<CustomResourceDefinition> {
     for (field, _) in KUBERNETES_TYPES {
         schema_of(&mut value, field)?.values_mut().for_each(remove_descriptions);
     }
-    // Flux takes an object without a status for healthy, and one whose status is behind its generation for in progress.
+    // Flux considers an object without a status healthy, and an object whose status lags behind its generation in
+    // progress.
     schema_of(&mut value, "status")?.insert("default".to_owned(), json!({"observedGeneration": -1}));
     Ok(serde_json::from_value(value)?)
 }

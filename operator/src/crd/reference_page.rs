@@ -67,7 +67,7 @@ pub fn reference_text() -> anyhow::Result<String> {
     let definition = serde_json::to_value(crd()?)?;
     let mut page = HEAD.to_owned();
     if let Some(schema) = definition.pointer("/spec/versions/0/schema/openAPIV3Schema") {
-        // The name has no description that could state its limits.
+        // `metadata.name` has no description in the schema, so its limits are documented here.
         page.push_str("\n## metadata\n\n");
         for rule in rules(schema) {
             let _ = writeln!(page, "- {rule}");

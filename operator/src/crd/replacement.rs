@@ -1,6 +1,6 @@
 //! The fields of a BindProxy that are part of the pod template, so that a change replaces the pods.
 
-/// With everything below them.
+/// Fields that are part of the pod template, including all their subfields.
 const IN_TEMPLATE: [&str; 10] = [
     "spec.cluster.port",
     "spec.drain.preStopSeconds",

@@ -27,16 +27,16 @@ use crate::kinds::Kinds;
 use crate::metrics::Metrics;
 use crate::owned::Ours;
 
-/// The hash of the last applied object. It is the only sign of a removed field, because the existing object still
-/// contains everything that is wanted.
+/// The annotation with the hash of the last applied object. Only the hash reveals that a field was removed, because the
+/// existing object still contains all desired fields.
 const APPLIED_HASH: &str = "bindproxy.io/applied-hash";
 
 #[derive(Default)]
 pub struct Faults {
     pub failed: Vec<ApplyError>,
-    /// The refusal of an object without which the pods still work.
+    /// The error for a rejected object that the pods can work without.
     pub tolerated: Option<ApplyError>,
-    /// The refusal of a ConfigMap that only the pods of a saved patch need.
+    /// The error for a rejected ConfigMap that is needed only by pods created from a saved patch.
     pub unrestored: Option<ApplyError>,
 }
 
@@ -66,7 +66,7 @@ impl Applier<'_> {
     ///
     /// Returns no StatefulSet if it was refused, or if its pods would lack an object that was refused.
     pub async fn apply(&self, objects: Objects, earlier: Earlier) -> Result<(Option<StatefulSet>, Faults), ApplyError> {
-        // Without `..`: a new kind does not compile until it is applied.
+        // Destructured without `..`, so that adding a kind fails to compile until the kind is applied.
         let Objects {
             service_account,
             config_map,
@@ -110,12 +110,14 @@ impl Applier<'_> {
         let needs_new_certificate = certificate.is_some() && set_now.as_ref().is_some_and(|set| !mounts(set, &tls));
         let certificate = applied.note(self.ensure_dynamic(certificates.as_ref(), &tls, certificate).await)?;
         applied.note(self.ensure_or_remove(network_policy, policy_now).await)?;
-        // Otherwise a working pod would be replaced by one that waits for a volume.
+        // Skip the StatefulSet if an object that its pods need is missing. Otherwise, a working pod would be replaced
+        // by one that waits for a volume.
         let mut set = None;
         if has_config_map && (certificate.is_some() || !needs_new_certificate) {
             set = applied.note(self.stateful_set(stateful_set, set_now.as_deref()).await)?;
         }
-        // Only with the pods: a budget that expects more pods than exist would block evictions.
+        // Apply the PodDisruptionBudget only if the StatefulSet was applied: a budget that expects more pods than exist
+        // would block evictions.
         if set.is_some() {
             applied.note(self.ensure_or_remove(pod_disruption_budget, budget_now).await)?;
         }
@@ -123,7 +125,7 @@ impl Applier<'_> {
         Ok((set, applied))
     }
 
-    /// Does the same for sidecars. Returns true if their ConfigMap exists afterward.
+    /// Applies the objects of a BindProxy in sidecar mode. Returns true if the sidecars' ConfigMap exists afterward.
     pub async fn apply_for_sidecars(
         &self,
         objects: SidecarObjects,
@@ -205,7 +207,7 @@ impl Applier<'_> {
     /// Returns true if the wanted ConfigMap exists afterwards.
     async fn config_maps(&self, wanted: ConfigMap, earlier: Earlier, applied: &mut Faults) -> Result<bool, ApplyError> {
         let Earlier { kept, unused } = earlier;
-        // First, to make room in a quota.
+        // Delete unused ConfigMaps first, to make room in the resource quota.
         for config_map in unused {
             applied.note(self.ensure_or_remove(None, &Some(config_map)).await)?;
         }
@@ -217,7 +219,8 @@ impl Applier<'_> {
         Ok(applied.note(self.ensure(wanted, now).await)?.is_some() || now.is_some())
     }
 
-    /// A partition belongs to the user who set it, so an apply would keep it, and `OnDelete` is invalid beside one.
+    /// Applies the StatefulSet. A partition belongs to the user who set it, so an apply would keep it, but `OnDelete`
+    /// is invalid together with a partition.
     async fn stateful_set(&self, wanted: StatefulSet, now: Option<&StatefulSet>) -> Result<StatefulSet, ApplyError> {
         let strategy =
             |set: &StatefulSet| set.spec.as_ref().and_then(|set| set.update_strategy.clone()).unwrap_or_default();
@@ -335,7 +338,7 @@ impl Applier<'_> {
         tracing::info!(namespace = self.identity.namespace, kind, name, "deleting, no longer needed");
         match api.delete(name, &options).await {
             Ok(_) => Ok(()),
-            // It is gone, or replaced by another object of that name, which is not ours.
+            // The object is already deleted, or was replaced by an unrelated object with the same name.
             Err(kube::Error::Api(status)) if status.is_not_found() || status.is_conflict() => Ok(()),
             Err(source) => Err(write_error(kind, name, "delete", source)),
         }
@@ -431,7 +434,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_object_is_there_when_it_holds_all_that_is_wanted() {
+    fn an_object_is_up_to_date_if_it_contains_all_desired_fields() {
         let there = json!({
             "a": 1,
             "list": [{"name": "x", "default": true}],
@@ -452,7 +455,7 @@ mod tests {
             (json!({"resources": {"limits": {"cpu": "1"}, "requests": {}}}), true),
             (json!({"resources": {"limits": {"cpu": "2"}}}), false),
             (json!({"resources": {"limits": {"memory": "1Gi"}}}), false),
-            // Quantities are compared only in the fields for them.
+            // Values are compared as quantities only in fields that hold quantities.
             (json!({"version": "1000m"}), false),
         ] {
             assert_eq!(holds(&there, &wanted), expected, "{wanted}");

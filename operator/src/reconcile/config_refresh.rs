@@ -21,8 +21,8 @@ pub async fn request(client: &Client, validated: &ValidatedBindProxy, ours: &Our
     let api: Api<k8s_openapi::api::core::v1::Pod> = Api::namespaced(client.clone(), &validated.identity.namespace);
     for pod in &observation.pods {
         let PodAnswer::Status(reported) = &pod.answer else { continue };
-        // A pod that has rejected a typing error runs the wanted configuration as soon as that is undone. But it would not
-        // survive a restart before it has the corrected file.
+        // A pod that rejected a configuration with a typo runs the desired configuration as soon as the typo is
+        // reverted. But it would not survive a restart until it has received the corrected file.
         let has_wanted_file =
             validated.configuration.hash.as_str() == reported.config_hash && reported.config_error.is_none();
         if has_wanted_file || pod.terminating {

@@ -33,7 +33,7 @@ pub enum DereferenceError {
 pub struct References {
     /// The keys of each existing ConfigMap that the spec names.
     pub config_maps: BTreeMap<String, Vec<String>>,
-    /// Objects with the name of one of ours that belong to somebody else.
+    /// Objects that have a name that the operator needs but do not belong to this BindProxy.
     pub foreign: Vec<Foreign>,
     pub kinds: Kinds,
 }

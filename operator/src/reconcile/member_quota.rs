@@ -1,7 +1,7 @@
 //! Keeps the operator's member from taking the share of a ResourceQuota that the application needs.
 //!
-//! A StatefulSet repeats a rejected pod until it fits. In a full namespace, it would fit as soon as a pod of the
-//! application stops, and that pod could never start again.
+//! A StatefulSet keeps retrying a rejected pod until the quota has room. In a full namespace, the member would take the
+//! room freed when an application pod stops, and that pod could never start again.
 
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, ResourceQuota};
 use kube::api::ListParams;
@@ -27,7 +27,7 @@ pub(super) async fn obstacle(applier: &Applier<'_>) -> Result<Option<String>, Ap
     if let Some(name) = ours.pods.iter().find(|pod| is_running(pod)).map(|pod| pod.name_any())
         && !quotas.is_empty()
     {
-        // The watch does not keep the resources.
+        // Fetch the pod, because the watch cache omits its resource requests and limits.
         let pod = Api::<Pod>::namespaced(client.clone(), &identity.namespace).get_opt(&name).await;
         application = pod.map_err(|source| write_error("Pod", &name, "read", source))?.filter(is_running);
     }
@@ -65,7 +65,7 @@ enum Resource<'a> {
 }
 
 impl<'a> Resource<'a> {
-    /// Returns `None` for what the member does not use.
+    /// Returns `None` for a quota resource that the member does not consume.
     fn named(name: &'a str) -> Option<Self> {
         match name.split_once('.').unwrap_or(("requests", name)) {
             (_, "pods" | "count/pods") => Some(Self::Pods),

@@ -269,12 +269,13 @@ async fn fetch_and_validate(
 
 struct Workloads {
     main: AppliedWorkload,
-    /// The member of a cluster of sidecars. The application does not depend on it, so its refusal is not one of the spec.
+    /// The operator's member in a cluster of sidecars. The application does not depend on it, so the spec stays
+    /// accepted if the API server rejects the member.
     member: Option<Result<StatefulSet, String>>,
 }
 
-/// Returns the workload, and `validated` with the refusals of other objects. Without the workload, the spec counts as
-/// refused.
+/// Returns the workload, and `validated` with the errors for any other objects that were rejected. If the workload
+/// cannot be applied, the spec counts as rejected.
 async fn build_and_apply(
     mut validated: ValidatedBindProxy,
     status: &BindProxyStatus,

@@ -1,4 +1,5 @@
-//! Notes on each ConfigMap which release its pods run, so that it gets no field that they do not know.
+//! Annotates each ConfigMap with the release that its pods run, so that the operator never writes a field that those
+//! pods do not support.
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{Api, Patch, PatchParams};

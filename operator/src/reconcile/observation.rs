@@ -22,7 +22,7 @@ pub struct Observation {
 #[derive(Clone, Debug)]
 pub enum Member {
     Applied(Box<Observation>),
-    /// Its StatefulSet cannot be applied, for this reason.
+    /// The member's StatefulSet cannot be applied, for this reason.
     Refused(String),
 }
 
@@ -92,8 +92,8 @@ pub struct PodObservation {
 }
 
 impl PodObservation {
-    /// Returns why the pod is held back, and the ways out. A pod whose first health checks are still under way is held
-    /// back too, but that is no trouble yet.
+    /// Returns why the pod is kept unready, and how to fix it. A pod is also kept unready during its first health
+    /// checks, but that is not reported as a problem.
     pub fn held_back(&self) -> Option<String> {
         let PodAnswer::Status(status) = &self.answer else { return None };
         if self.ready || !status.held_back || status.upstreams.iter().any(|upstream| upstream.up) {

@@ -53,6 +53,6 @@ named!(RefusalReason { InvalidSpec, ReferenceNotFound, ConflictingOwner, CertMan
 #[error("{}: {message}", reason.as_str())]
 pub struct Refusal {
     pub reason: RefusalReason,
-    /// Names the problem, the field and the remedy.
+    /// Names the problem, the field and the fix.
     pub message: String,
 }

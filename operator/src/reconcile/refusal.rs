@@ -61,7 +61,7 @@ fn is_permission_denied(status: &Status) -> bool {
     status.is_forbidden() && !is_terminating(status)
 }
 
-/// Returns true if a request failed because its namespace is being deleted, which needs no remedy.
+/// Returns true if a request failed because its namespace is being deleted, which needs no fix.
 pub fn is_namespace_terminating(error: &kube::Error) -> bool {
     matches!(error, kube::Error::Api(status) if status.is_forbidden() && is_terminating(status))
 }

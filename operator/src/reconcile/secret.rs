@@ -17,7 +17,7 @@ use crate::identity::{FIELD_MANAGER, Identity};
 use crate::owned::Ours;
 
 pub enum SecretState {
-    /// It exists, or nothing suggests otherwise.
+    /// The Secret exists, or nothing suggests otherwise.
     Exists,
     /// The dry run was refused. A full quota does that whether the Secret exists or not.
     Unknown(ApplyError),
@@ -30,8 +30,8 @@ pub async fn create_if_missing(
     ours: &Ours,
     context: &Context,
 ) -> Result<SecretState, ReconcileError> {
-    // Once the workload is ours, check only while a pod may be waiting for its volumes. That is how a deleted Secret
-    // shows.
+    // Once the workload exists and belongs to this BindProxy, check the Secret only while a pod may be waiting for its
+    // volumes, which is the symptom of a deleted Secret.
     let is_established = match identity.mode {
         Mode::StatefulSet => ours.stateful_set.as_ref().is_some_and(|set| identity.owns(&set.metadata)),
         Mode::Sidecar => ours.config_maps.iter().any(|config_map| identity.owns(&config_map.metadata)),

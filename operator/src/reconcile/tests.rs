@@ -19,7 +19,7 @@ fn context(answer: impl Fn(&Method, &str) -> Option<(u16, Value)> + Clone + Send
     context_without(&[], answer)
 }
 
-/// The same for an operator without some permissions.
+/// Like `context`, but for an operator that lacks some permissions.
 fn context_without(
     withheld: &[Right],
     answer: impl Fn(&Method, &str) -> Option<(u16, Value)> + Clone + Send + Sync + 'static,
@@ -155,9 +155,10 @@ async fn requests(withheld: &[Right], forbidden: &'static [&'static str]) -> Vec
 }
 
 #[tokio::test]
-async fn an_object_without_a_right_to_it_is_left_alone_and_the_rest_is_applied() {
+async fn an_object_that_needs_a_withheld_permission_is_skipped_and_the_rest_is_applied() {
     const FORBIDDEN: &[&str] = &["/networkpolicies", "/podmonitors"];
-    // An operator that is not told about a missing permission cannot rule out that the object belongs to another.
+    // An operator that was not told about the missing permission cannot rule out that the object belongs to someone
+    // else.
     let stopped = requests(&[], FORBIDDEN).await;
     assert!(!stopped.iter().any(|request| request.contains("/statefulsets/corp") && request.starts_with("PATCH")));
 
@@ -173,7 +174,7 @@ async fn an_object_without_a_right_to_it_is_left_alone_and_the_rest_is_applied()
 }
 
 #[tokio::test]
-async fn a_refused_object_does_not_stop_the_others() {
+async fn a_rejected_object_does_not_prevent_the_others_from_being_applied() {
     let requests = requests(&[], &["/secrets", "/podmonitors"]).await;
     for path in ["/configmaps/corp-config", "/statefulsets/corp", "/poddisruptionbudgets/corp"] {
         assert!(requests.iter().any(|one| one.starts_with("PATCH") && one.ends_with(path)), "{path}: {requests:#?}");
@@ -208,7 +209,7 @@ async fn events_of(bind_proxy: &mut Value) -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn a_listener_in_clear_text_is_accepted_with_a_warning_and_one_event_for_each_generation() {
+async fn a_cleartext_listener_is_accepted_with_a_warning_and_one_event_per_generation() {
     const WARNING: &str = "spec.listeners[0]: it accepts cleartext passwords from other machines, and dc1 cannot";
     let accepted = |bind_proxy: &Value| {
         let conditions = bind_proxy["status"]["conditions"].as_array().unwrap();

@@ -28,7 +28,7 @@ fn reduced(annotations: &Value, sidecars: &Value) -> Pod {
 }
 
 #[test]
-fn only_the_sidecar_remains_and_decides_whether_the_pod_is_ready() {
+fn a_reduced_pod_keeps_only_the_sidecar_which_determines_its_readiness() {
     let sidecars = json!([{"name": "bindproxy", "env": [{"name": REVISION_VARIABLE, "value": "a1"}]}]);
     let pod = json!(reduced(&json!({"note": "private"}), &sidecars));
     assert!(!pod.to_string().contains("private"), "{pod}");
@@ -39,12 +39,12 @@ fn only_the_sidecar_remains_and_decides_whether_the_pod_is_ready() {
 }
 
 #[test]
-fn a_sidecar_that_was_added_by_hand_does_not_count() {
+fn a_manually_added_sidecar_is_ignored() {
     assert_eq!(reduced(&json!({}), &json!([{"name": "bindproxy"}])).spec.unwrap().containers, []);
 }
 
 #[test]
-fn the_command_follows_the_way_of_injection_and_quotes_no_shell_code() {
+fn the_update_command_matches_the_injection_method_and_never_repeats_unsafe_options() {
     let advice = |annotations| how_to_update(&reduced(&annotations, &json!([])), "wiki", &published());
     assert_eq!(advice(json!({})), "run `kubectl -n mail rollout restart deployment/wiki`");
     assert_eq!(
@@ -77,7 +77,7 @@ fn of_stateful_set(change: impl FnOnce(&mut Value)) -> Pod {
 }
 
 #[test]
-fn an_unready_pod_of_a_stateful_set_is_deleted_after_any_patch() {
+fn the_advice_for_an_unready_stateful_set_pod_is_to_delete_it_after_any_patch() {
     let advice = |is_ready: &str, annotations: Value| {
         let pod = of_stateful_set(|pod| {
             pod["status"]["conditions"][0]["status"] = is_ready.into();
@@ -116,7 +116,7 @@ fn only_init_containers_of_the_template_count_as_running_before_the_sidecar() {
 }
 
 #[test]
-fn a_pod_in_the_network_of_its_node_is_told_to_leave_it() {
+fn a_pod_that_uses_the_host_network_gets_advice_to_stop_using_it() {
     let advice =
         |uses_it: Value| how_to_leave_host_network(&of_stateful_set(|pod| pod["spec"]["hostNetwork"] = uses_it));
     assert_eq!(advice(true.into()).unwrap(), "remove hostNetwork or the sidecar from statefulset/db");

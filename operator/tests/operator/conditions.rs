@@ -8,7 +8,7 @@ use bindproxy_operator::reconcile::outcome::ConditionType;
 use bindproxy_operator::reconcile::status::reasons;
 
 #[test]
-fn every_reason_has_its_row() {
+fn every_condition_reason_has_a_row_in_the_manual() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/conditions.md");
     let page = fs::read_to_string(path).unwrap();
     let first_cells = page.lines().filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());

@@ -1,4 +1,5 @@
-//! The objects of a BindProxy keep the rules of platforms that do not run here. Each rule is from their documentation.
+//! The objects of a BindProxy follow the rules of platforms that the tests cannot run. Each rule comes from that
+//! platform's documentation.
 
 use std::fs;
 use std::path::Path;
@@ -34,7 +35,7 @@ fn secret_modes(pod: &Value) -> Vec<&Value> {
 }
 
 #[test]
-fn pods_leave_their_ids_to_openshift_and_read_their_secrets_with_any() {
+fn pods_let_openshift_assign_their_ids_and_can_read_their_secrets_with_any_id() {
     let pod = &template(&example("tls-secret"))["spec"];
     for id in ["runAsUser", "runAsGroup", "fsGroup"] {
         assert!(!pod.to_string().contains(id), "{id}: {pod}");
@@ -77,7 +78,7 @@ fn a_directory_in_the_cluster_is_selected_by_labels_and_not_by_an_ip_block() {
 
 /// A strict mesh refuses callers that dial a pod's address, as all do that use the headless Service.
 #[test]
-fn the_example_for_meshes_excludes_the_ports_that_are_dialled_by_address_and_no_listener() {
+fn the_mesh_example_excludes_ports_dialed_by_pod_address_but_no_listener_port() {
     let objects = example("service-mesh");
     let (annotations, peers) = (&template(&objects)["metadata"]["annotations"], json!(objects.peers_service));
     let port = |name: &str| &items(&peers["spec"]["ports"]).iter().find(|port| port["name"] == name).unwrap()["port"];
@@ -100,7 +101,7 @@ fn a_mesh_need_not_guess_the_protocol_of_a_relay() {
 }
 
 #[test]
-fn the_load_balancer_of_aws_sends_the_header_from_its_own_address_and_only_where_it_is_expected() {
+fn the_aws_example_sends_the_proxy_header_from_the_balancer_only_to_ports_that_expect_it() {
     let objects = example("load-balancer");
     let service = json!(objects.client_service);
     let aws = |name: &str| {
@@ -122,7 +123,7 @@ fn the_load_balancer_of_aws_sends_the_header_from_its_own_address_and_only_where
     assert_eq!(aws("proxy-protocol-per-target-group"), &expecting.join(","));
 }
 
-/// Flux takes an object for healthy unless its `observedGeneration` is another than its generation.
+/// Flux considers an object healthy unless its `observedGeneration` differs from its generation.
 #[test]
 fn flux_waits_for_a_bind_proxy_that_the_operator_has_not_seen() {
     let definition = json!(bindproxy_operator::crd::crd().unwrap());

@@ -1,4 +1,4 @@
-//! The kubelet probes the operator at the pod's address, which is one of IPv6 in some clusters.
+//! The kubelet probes the operator at the pod's address, which is an IPv6 address in some clusters.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::process::{Child, Command, Stdio};

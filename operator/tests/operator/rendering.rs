@@ -120,7 +120,7 @@ fn a_missing_config_map_or_key_is_reported() {
 }
 
 #[test]
-fn when_down_reaches_the_file_and_needs_no_health_checks() {
+fn when_down_is_rendered_in_the_configuration_and_does_not_require_health_checks() {
     use bindproxy_config::WhenDown;
 
     for (name, when_down) in [("Refuse", WhenDown::Refuse), ("Answer", WhenDown::Answer)] {
@@ -135,7 +135,7 @@ fn when_down_reaches_the_file_and_needs_no_health_checks() {
 }
 
 #[test]
-fn the_places_elsewhere_are_in_the_file_only_if_there_are_any() {
+fn elsewhere_is_omitted_from_the_configuration_if_it_is_empty() {
     let text = |places: &str| {
         let bind_proxy = stored(&format!("{MINIMAL}  directory: {{}}\n  elsewhere: {places}\n"));
         judge(&bind_proxy, &all_there(&bind_proxy)).expect("usable").configuration.text
@@ -162,7 +162,7 @@ fn a_pinned_certificate_is_mounted_at_the_path_in_the_configuration() {
 }
 
 #[test]
-fn the_reader_accounts_secret_is_mounted_at_the_paths_in_the_configuration() {
+fn the_service_accounts_secret_is_mounted_at_the_paths_in_the_configuration() {
     let mut bind_proxy = stored(MINIMAL);
     bind_proxy.spec.directory =
         serde_json::from_value(json!({"credentialsSecretRef": {"name": "corp-reader"}})).expect("directory");
@@ -180,7 +180,7 @@ fn the_reader_accounts_secret_is_mounted_at_the_paths_in_the_configuration() {
 }
 
 #[test]
-fn cert_manager_must_be_there_when_it_is_asked_for() {
+fn a_spec_that_uses_cert_manager_is_rejected_if_it_is_not_installed() {
     let mut bind_proxy = stored(MINIMAL);
     bind_proxy.spec.server_tls =
         serde_json::from_value(json!({"certManager": {"issuerRef": {"name": "corp-ca"}}})).expect("serverTLS");
@@ -207,7 +207,7 @@ fn cert_manager_must_be_there_when_it_is_asked_for() {
 }
 
 #[test]
-fn a_configuration_that_the_proxy_rejects_is_an_invalid_spec_with_the_field_of_the_spec() {
+fn a_configuration_that_the_proxy_rejects_is_an_invalid_spec_and_names_the_spec_field() {
     let mut bind_proxy = stored(MINIMAL);
     // As if it had been stored before the CRD had a rule against it.
     bind_proxy.spec.cache.first_ttl_seconds = 2000;
@@ -237,7 +237,7 @@ fn only_options_that_pods_cannot_reload_change_the_restart_hash() {
 }
 
 #[test]
-fn the_search_cache_reaches_the_pods_field_by_field() {
+fn every_search_cache_field_is_rendered_in_the_configuration() {
     let bind_proxy = stored(&fs::read_to_string(folder().join("search-cache.yaml")).unwrap());
     let text = judge(&bind_proxy, &all_there(&bind_proxy)).expect("usable").configuration.text;
     let config = bindproxy_config::review(&text).unwrap().config;
@@ -245,7 +245,7 @@ fn the_search_cache_reaches_the_pods_field_by_field() {
 }
 
 #[test]
-fn pods_that_still_have_the_stored_limits_do_not_count_as_updated() {
+fn explicitly_stored_limits_change_the_configuration_hash_but_not_the_restart_hash() {
     let configuration =
         |bind_proxy: &BindProxy| judge(bind_proxy, &all_there(bind_proxy)).expect("usable").configuration;
     let mut bind_proxy = stored(MINIMAL);

@@ -86,7 +86,7 @@ fn only_names_of_the_operators_pattern_are_restored() {
 }
 
 #[test]
-fn at_most_ten_are_restored_however_many_pods_ask() {
+fn at_most_ten_config_maps_are_restored_regardless_of_the_number_of_pods() {
     let proxy = wiki("").unwrap();
     let pods = (0..60).map(|number| pod(sidecar(&proxy, &format!("wiki-sidecar-config-{:08x}", number / 2))));
     let mut ours = Ours { pods: pods.collect(), ..Ours::default() };
@@ -105,7 +105,7 @@ fn an_image_of_the_first_release_gets_the_fields_that_it_knows() {
 }
 
 #[test]
-fn parts_whose_files_are_newer_than_the_patch_are_left_out_if_logins_work_without_them() {
+fn optional_sections_are_omitted_if_the_saved_patch_does_not_mount_their_files() {
     let ours = with_patch_of(&wiki("").unwrap());
     let with = |spec: &str| {
         let bind_proxy = stored(&format!("metadata: {{name: wiki}}\nspec: {{mode: Sidecar, {spec}}}"));

@@ -1,4 +1,4 @@
-//! What the operator makes of a BindProxy with `mode: Sidecar`.
+//! Tests of the objects that the operator builds for a BindProxy with `mode: Sidecar`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -68,7 +68,7 @@ fn the_volume_has_every_file_of_the_configuration_and_listeners_are_on_loopback(
 }
 
 #[test]
-fn fields_that_make_no_sense_are_rejected_by_name() {
+fn fields_that_do_not_apply_to_sidecars_are_rejected_by_name() {
     for (text, field) in [
         ("replicas: 2", "replicas"),
         ("service: {type: NodePort}", "service"),
@@ -89,7 +89,7 @@ fn fields_that_make_no_sense_are_rejected_by_name() {
 }
 
 #[test]
-fn the_sidecar_holds_back_its_application_and_is_found_by_the_label() {
+fn the_sidecar_delays_its_application_until_ready_and_is_selected_by_its_label() {
     let proxy = wiki("monitoring: {podMonitor: {enabled: true}}").unwrap();
     assert_eq!(proxy.configuration.warnings, [""; 0]);
     let container = sidecar(&proxy, "config").container;
@@ -126,7 +126,7 @@ fn only_a_change_that_needs_a_restart_gives_another_revision() {
 }
 
 #[test]
-fn a_config_map_stays_while_it_is_mounted_or_among_the_newest_and_gets_the_changes_that_it_can_load() {
+fn a_config_map_is_kept_while_mounted_or_recent_and_receives_compatible_changes() {
     let mut ours = Ours::default();
     let mut names = Vec::new();
     for release in 0..15 {
@@ -176,7 +176,7 @@ fn a_sidecar_is_current_in_another_namespace_only_with_the_same_spec() {
 }
 
 #[test]
-fn the_member_takes_the_placement_from_the_spec_and_the_sidecar_does_not_change() {
+fn pod_placement_options_apply_to_the_member_and_do_not_change_the_sidecar() {
     let proxy = wiki("pod: {labels: {team: a}, annotations: {mesh: b}, tolerations: [{operator: Exists}]}").unwrap();
     let template = &json!(member(&proxy, "config", &Ours::default()))["spec"]["template"];
     assert_eq!(
@@ -188,7 +188,7 @@ fn the_member_takes_the_placement_from_the_spec_and_the_sidecar_does_not_change(
 }
 
 #[test]
-fn the_member_mounts_a_generated_secret_only_in_place_of_its_own_base() {
+fn the_member_substitutes_a_generated_secret_only_for_the_secret_it_was_generated_from() {
     let proxy =
         wiki("directory: {credentialsSecretRef: {name: ldap}}, cache: {keySecretRef: {name: ldap-key}}").unwrap();
     let own = json!(member(&proxy, "config", &Ours::default())).to_string();

@@ -3,9 +3,9 @@
 //! # One certificate for all members
 //!
 //! A process belongs to a cluster because it can read the member's key. One certificate per member would need the key
-//! of the certificate authority (CA) to be stored, and a reader of that key could sign more certificates. So all
-//! members share one certificate, and the CA's key is discarded after signing. Connections use TLS 1.3 with ephemeral
-//! keys, so a leaked key does not decrypt recorded traffic.
+//! of the certificate authority (CA) to be stored, and anyone who can read that key could sign more certificates. So
+//! all members share one certificate, and the CA's key is discarded after signing. Connections use TLS 1.3 with
+//! ephemeral keys, so a leaked key does not decrypt recorded traffic.
 
 use std::time::Duration;
 
@@ -51,8 +51,8 @@ pub struct Issued {
 
 /// Generates a member certificate that contains `peer_uri`.
 ///
-/// It does not expire, because nothing renews it. After that date, each new member would stay alone and forward every
-/// old password again.
+/// The certificate does not expire, because nothing renews it. After an expiration, each new member would stay isolated
+/// and forward every old password again.
 pub fn cluster(peer_uri: &str, now_unix: i64) -> Result<Issued, CertificateError> {
     let mut leaf = params("bindproxy cluster member", now_unix, None)?;
     leaf.subject_alt_names = vec![SanType::URI(peer_uri.try_into()?)];

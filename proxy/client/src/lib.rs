@@ -19,7 +19,7 @@ use tokio::time::timeout;
 /// sidecar's loopback interface, and often its user, but not its environment.
 pub const LOOPBACK_TOKEN_VARIABLE: &str = "BINDPROXY_LOOPBACK_TOKEN";
 
-/// The protection returns after this time at the latest, even if the bypass is forgotten.
+/// The maximum length of a bypass, so that protection resumes even if the administrator forgets to end it.
 pub const MAX_BYPASS: Duration = Duration::from_secs(7 * 86_400);
 
 /// Long, because a flush waits for every member that can be reached.
@@ -35,7 +35,7 @@ pub enum Verb {
     },
     /// List the accounts that the directory has locked.
     Locked,
-    /// List the sprayed passwords, and the accounts that have one.
+    /// List the sprayed passwords, and the accounts that use one of them.
     Sprays,
     Explain {
         /// A login, a mail address, a part of a name, a bind name, or a short hash from the log.
@@ -50,7 +50,7 @@ pub enum Verb {
         identity: Option<String>,
     },
     Flush {
-        /// As for `Explain`.
+        /// The name to look up, in the same forms as for `Explain`.
         name: String,
     },
     FlushAll,
@@ -58,7 +58,7 @@ pub enum Verb {
     Bypass {
         /// Zero ends the bypass.
         length: Duration,
-        /// Node names that must acknowledge it, besides the members that the proxy knows.
+        /// The names of nodes that must acknowledge the bypass, in addition to the members that the proxy knows.
         expected: Vec<String>,
     },
     RemoveMember {
@@ -67,7 +67,7 @@ pub enum Verb {
     },
     /// Connect to each upstream and relay target.
     Check,
-    /// What the proxies prevented, and the devices to work through.
+    /// Report what the proxies prevented, and which devices need attention.
     Report {
         days: u32,
     },
@@ -238,7 +238,7 @@ fn read(answer: &Response<Bytes>) -> Result<Answer, AskError> {
     let text = || str::from_utf8(body).map_err(|error| AskError::Garbled(error.into()));
     let text = match json {
         Ok(value) => terminal::json(&format!("{value:#}\n")),
-        // The proxy has escaped its text, but whatever else listens at that address has not.
+        // The proxy escapes its own text, but another server listening at that address might not.
         Err(_) if has_type("text/plain") => terminal::lines(text()?),
         Err(_) if has_type("text/csv") => text()?.split("\r\n").map(terminal::lines).collect::<Vec<_>>().join("\r\n"),
         Err(_) => return Err(AskError::NotBindproxy),
@@ -274,8 +274,8 @@ pub fn bypass_length(text: &str) -> Result<Duration, &'static str> {
     }
 }
 
-/// Replaces fields of the configuration file, which hold paths, by the fields of a BindProxy, and a command for hosts by
-/// that of the kubectl plugin.
+/// Rewrites a message for Kubernetes: replaces configuration fields that hold paths with the fields of a BindProxy, and
+/// a command for Linux hosts with that of the kubectl plugin.
 pub fn in_terms_of_spec(text: &str) -> String {
     const FIELDS: [(&str, &str); 6] = [
         ("`bindproxy bypass --end`", "`kubectl bindproxy bypass --end`"),
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_is_told_from_a_refusal_and_from_another_server() {
+    fn a_valid_answer_is_distinguished_from_a_rejection_and_from_an_unrelated_server() {
         let outcome = |status: u16, body: &str| {
             let kind = if body.starts_with('{') { "application/json" } else { "text/plain; charset=utf-8" };
             let answer = Response::builder().status(status).header(header::CONTENT_TYPE, kind);

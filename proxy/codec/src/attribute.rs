@@ -1,6 +1,7 @@
-//! What the name of an attribute tells about its values.
+//! Classifies attributes by name: whether they may hold secrets or be computed from other entries.
 
-/// Endings of the attributes that hold passwords, hashes and keys. Endings also find those of a site's own schema.
+/// Name suffixes of attributes that hold passwords, hashes, and keys. Matching by suffix also covers attributes of
+/// custom schemas.
 const SECRET_ENDINGS: [&[u8]; 17] = [
     b"password",
     b"passwd",
@@ -33,7 +34,7 @@ const SECRET_LAST_LETTERS: [u32; 32] = {
     bits
 };
 
-/// Beginnings of the attributes that change when another entry is written.
+/// Name prefixes of attributes that change when another entry is written.
 const COMPUTED_BEGINNINGS: [&[u8]; 11] = [
     b"memberOf",
     b"isMemberOf",
@@ -80,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_told_from_facts_about_them() {
+    fn secret_attributes_are_distinguished_from_metadata_about_secrets() {
         let secret = "USERPASSWORD;binary 2.5.4.35 unicodePwd krbPrincipalKey sambaNTPassword ms-Mcs-AdmPwd \
                       msLAPS-Password ipaNTHash ntPwdHistory supplementalCredentials oathSecret";
         for name in secret.split(' ') {

@@ -54,7 +54,7 @@ impl Bind {
         }
     }
 
-    /// Builds a bind of the proxy's own.
+    /// Builds a simple bind that the proxy itself sends.
     pub fn simple(message_id: u32, name: &str, password: &[u8]) -> Self {
         Self {
             octets: Zeroizing::new(build::simple_bind(message_id, name, password)),
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_received_bind_is_read_as_a_built_one() {
+    fn a_received_bind_parses_to_the_same_fields_as_a_built_one() {
         for (name, password, method) in
             [("cn=a", &b"p"[..], Method::Password), ("cn=a", b"", Method::NoPassword), ("", b"", Method::NoPassword)]
         {

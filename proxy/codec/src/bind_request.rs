@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn constructed_strings_and_trailers_are_not_reasoned_about() {
+    fn binds_with_constructed_strings_or_trailing_data_are_not_parsed() {
         // A constructed OCTET STRING as the name: rasn joins its segments, slapd may not.
         let constructed = [0x30, 14, 2, 1, 1, 0x60, 9, 2, 1, 3, 0x24, 2, 4, 0, 0x80, 0];
         let peek = frame::peek(&constructed, 1000).unwrap().unwrap();

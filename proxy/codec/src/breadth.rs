@@ -1,4 +1,4 @@
-//! Tells a search that looks something up from one that lists entries, and so may have a large answer.
+//! Distinguishes a lookup from a search that lists entries and so may return a large result.
 
 use crate::element::{self, Element};
 
@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_value_that_every_result_must_have_makes_a_lookup() {
+    fn a_search_is_a_lookup_only_if_its_filter_requires_a_specific_value() {
         let (uid, class, present) = (equals("uid"), equals("OBJECTCLASS"), encoded(0x87, &[b"uid"]));
         assert!(looks_up(0, &present) && looks_up(2, &uid));
         assert!(looks_up(2, &encoded(AND, &[&class, &encoded(OR, &[&uid, &equals("mail")])])));

@@ -136,7 +136,7 @@ mod tests {
     use crate::{frame, result};
 
     #[test]
-    fn an_entry_is_read_back() {
+    fn a_built_entry_parses_back_to_the_same_values() {
         let attribute = |name: &str, values: &[&[u8]]| {
             let values: Vec<rasn_ldap::AttributeValue> = values.iter().map(|value| value.to_vec().into()).collect();
             rasn_ldap::PartialAttribute::new(name.into(), values.into())
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_built_is_what_is_read() {
+    fn built_messages_parse_back_to_the_same_values() {
         let either = Search {
             base: "dc=example".to_owned(),
             scope: Scope::Subtree,

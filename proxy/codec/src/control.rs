@@ -61,9 +61,10 @@ pub fn encoded(oid: &[u8], value: Option<&[u8]>) -> Vec<u8> {
     control
 }
 
-/// Builds the session tracking control for a client with this IP address. `name` tells more about where it comes from.
+/// Builds the session tracking control for a client with this IP address. `name` further describes where the client
+/// comes from.
 ///
-/// 389 DS logs only the last field, so the address stands there too, in the format for user names.
+/// 389 DS logs only the last field, so the address is repeated there, in the format for user names.
 pub fn session_tracking(address: &str, name: &str) -> Vec<u8> {
     const USER_NAME: &str = "1.3.6.1.4.1.21008.108.63.1.3";
     let mut fields = Vec::new();
@@ -99,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_control_with_more_in_it_than_was_read_is_refused() {
+    fn a_control_with_unparsed_content_is_rejected() {
         let plain = [0x30, 5, 4, 3, b'1', b'.', b'2'];
         assert_eq!(Controls::parse(&plain).unwrap().iter().count(), 1);
         let constructed_value = [0x30, 9, 4, 3, b'1', b'.', b'2', 0x24, 2, 4, 0];

@@ -1,5 +1,5 @@
-//! Compares the places of two entries in the tree. Without the schema the answer is sometimes unknown, so "certainly
-//! within" and "certainly apart" are two questions.
+//! Compares the positions of two entries in the directory tree. Without the schema, the result is sometimes unknown, so
+//! "certainly within" and "certainly apart" are separate checks.
 
 use crate::name::FoldedName;
 
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unusual_spelling_is_neither_within_nor_apart() {
+    fn an_ambiguous_dn_spelling_is_neither_within_nor_apart_from_the_base() {
         let groups = Dn::parse("ou=all groups,dc=org").unwrap();
         for (name, within, apart) in [
             ("ou=all groups,dc=org", true, false),

@@ -146,7 +146,7 @@ mod tests {
     use crate::{bind_request, build};
 
     #[test]
-    fn the_control_is_added_and_taken_away_again() {
+    fn the_password_policy_control_can_be_added_and_removed() {
         let bytes = build::simple_bind(300, "cn=a", b"p");
         let peek = frame::peek(&bytes, 1000).unwrap().unwrap();
         let with = add_password_policy_request(&bytes, &peek).unwrap();
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_control_takes_the_place_of_those_with_its_identifier() {
+    fn a_new_control_replaces_existing_controls_with_the_same_oid() {
         let bytes = build::simple_bind(1, "cn=a", b"p");
         let changed = |frame: &[u8], address: &str| {
             let control = control::session_tracking(address, "plain");
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_negative_message_id_is_written_as_it_came() {
+    fn a_negative_message_id_is_written_back_unchanged() {
         for id in [&[0x80][..], &[0xFF], &[0x80, 0], &[0x80, 0, 0, 1]] {
             let message = [&[0x30, 4 + id.len() as u8, 2, id.len() as u8], id, &[0x42, 0]].concat();
             let id = frame::peek_tolerant(&message, 100).unwrap().unwrap().message_id;

@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn forbidden_forms_are_refused() {
+    fn encodings_that_ldap_forbids_are_rejected() {
         assert_eq!(take(&mut &[0x30, 0x80, 0, 0][..]), Err(ElementError::IndefiniteLength));
         assert_eq!(take(&mut &[0x30, 0x85, 0, 0, 0, 0, 1, 0][..]), Err(ElementError::LengthOfLength));
         assert_eq!(take(&mut &[0x1F, 0x01, 0][..]), Err(ElementError::LongTag));

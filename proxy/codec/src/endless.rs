@@ -1,4 +1,4 @@
-//! Detects the searches that a directory never ends.
+//! Detects persistent searches, which a directory never completes.
 
 use crate::control::Control;
 use crate::frame::Peek;

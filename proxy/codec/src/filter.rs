@@ -3,7 +3,7 @@
 use rasn_ldap::{AttributeValueAssertion, MatchingRuleAssertion, SubstringChoice, SubstringFilter};
 use thiserror::Error;
 
-/// Nobody nests deeper by hand, and each level costs stack.
+/// The maximum nesting depth of a filter. Handwritten filters do not nest deeper, and each level uses stack space.
 pub(crate) const MAX_DEPTH: usize = 20;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_mean_what_they_mean_to_a_directory() {
+    fn filter_strings_are_parsed_as_a_directory_would_interpret_them() {
         assert_eq!(Filter::parse("(uid=*)"), Ok(Filter::present("uid")));
         assert_eq!(Filter::parse("(uid=a b\\2a)"), Ok(Filter::equals("uid", "a b*")));
         assert_eq!(Filter::parse("(uid=*li*)"), Ok(Filter::contains("uid", "li")));
@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_place() {
+    fn parse_errors_report_the_byte_position() {
         for (text, error) in [
             ("", "expected `(` at character 1"),
             ("uid=a", "expected `(` at character 1"),
@@ -349,7 +349,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_is_read_or_refused(text in "[(&|!)=*:\\\\a-c<~é ]{0,40}") {
+        fn arbitrary_text_is_parsed_or_rejected_without_panicking(text in "[(&|!)=*:\\\\a-c<~é ]{0,40}") {
             let _ = Filter::parse(&text);
         }
     }

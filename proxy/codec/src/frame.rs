@@ -46,8 +46,8 @@ pub fn peek(bytes: &[u8], limit: usize) -> Result<Option<Peek>, FrameError> {
     peek_with(bytes, limit, MessageIds::OfTheRfc)
 }
 
-/// Like [`peek`], but also takes the message IDs that directories take against RFC 4511: an empty one, which is 0, and
-/// a negative one, as from a client that writes 128 as one octet.
+/// Like [`peek`], but also accepts the message IDs that directories accept despite RFC 4511: an empty one, which is 0,
+/// and a negative one, as from a client that writes 128 as one octet.
 #[inline]
 pub fn peek_tolerant(bytes: &[u8], limit: usize) -> Result<Option<Peek>, FrameError> {
     peek_with(bytes, limit, MessageIds::OfDirectories)
@@ -70,8 +70,8 @@ fn peek_with(bytes: &[u8], limit: usize, ids: MessageIds) -> Result<Option<Peek>
     peek_any(bytes, limit, ids)
 }
 
-/// Fast path for the usual header: completely available, and the length of the message ID takes one octet. `None`
-/// decides nothing; call [`peek_any`] then.
+/// Fast path for the usual header: completely available, and the length of the message ID takes one octet. `None` is
+/// inconclusive; call [`peek_any`] in that case.
 #[inline]
 fn peek_usual(window: &[u8; PEEK_MAX_OCTETS]) -> Option<Peek> {
     if window[0] != element::SEQUENCE {
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn every_prefix_of_a_message_asks_for_more() {
+    fn an_incomplete_header_reports_that_more_bytes_are_needed() {
         let message = unbind(7);
         for end in 0..6 {
             assert_eq!(peek(&message[..end], 100), Ok(None), "{end}");
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn limits_and_forms() {
+    fn oversized_messages_and_invalid_headers_are_rejected() {
         assert_eq!(peek(b"GET / HTTP/1.1", 100), Err(FrameError::NotASequence { found: b'G' }));
         assert_eq!(peek(&[0x30, 0x82, 1, 0], 100), Err(FrameError::TooLong { total: 260, limit: 100 }));
         assert_eq!(peek(&[0x30, 0x80], 100), Err(FrameError::Element(ElementError::IndefiniteLength)));
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn the_usual_way_and_the_thorough_way_agree() {
+    fn the_fast_path_and_the_general_parser_agree() {
         let tail = [0x42, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
         let lengths: [&[u8]; 9] =
             [&[3], &[4], &[5], &[0x7F], &[0x81, 200], &[0x82, 1, 0], &[0x83, 0, 1, 0], &[0x84, 0, 0, 0, 30], &[0x80]];

@@ -1,5 +1,5 @@
-//! Detects the writes after which a name may have another password, or its account another lock (RFC 4511 sections 4.6,
-//! 4.7 and 4.9).
+//! Detects the writes that may change the password for a name, or the lockout state of its account (RFC 4511 sections
+//! 4.6, 4.7 and 4.9).
 
 use crate::element::{self, ElementError};
 use crate::frame::Peek;

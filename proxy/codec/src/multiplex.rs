@@ -14,7 +14,7 @@ pub const WHOLE_ANSWER_BYTES: usize = 32 * 1024;
 /// A message ID that is never given to a request. If a client cancels an operation that it does not have, the cancel
 /// gets this target. The ID that the client wrote could belong to a request of another client on this connection.
 const UNUSED_ID: u32 = i32::MAX as u32;
-/// After this message ID, they begin again with 1.
+/// After this value, message IDs wrap around to 1.
 const LAST_ID: u32 = 1 << 30;
 /// slapd queues abandons like other requests, and closes a connection with more than 100 waiting ones.
 const MAX_ABANDONS_AT_ONCE: usize = 8;
@@ -37,15 +37,15 @@ pub struct Multiplexer<Client> {
     /// False if no request is [`Request::Unwanted`].
     has_unwanted: bool,
     expects_strays: bool,
-    /// The long answer of which a part has arrived.
+    /// The large response that has partly arrived and is being streamed to its client.
     passing: Option<Passing<Client>>,
 }
 
 #[derive(Debug, PartialEq)]
 enum Request<Client> {
-    /// With the client's message ID.
+    /// A client's request, with the message ID that the client used.
     Of(Client, u32),
-    /// The client has abandoned it or left, and the directory does not know yet.
+    /// The client has abandoned the request or disconnected, and no abandon has been sent to the directory yet.
     Unwanted,
     /// The abandon has been sent. An abandon has no answer, so a ping follows it. The request counts as outstanding
     /// until the answer to that ping shows that the directory has taken both from its queue.
@@ -67,7 +67,7 @@ struct Passing<Client> {
     left: usize,
 }
 
-/// To whom an answer goes.
+/// The recipient of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Receiver<Client> {
     One(Client),
@@ -111,7 +111,7 @@ impl<Client> Request<Client> {
 }
 
 impl<Client: Clone + PartialEq> Multiplexer<Client> {
-    /// Creates one whose message IDs follow `last_id`, for a connection that has carried requests before.
+    /// Creates a multiplexer whose message IDs follow `last_id`, for a connection that has carried requests before.
     pub fn after(last_id: u32) -> Self {
         Self { last_id, ..Self::default() }
     }
@@ -142,7 +142,7 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
             .any(|(_, request)| matches!(request, Request::Unwanted | Request::Abandoned | Request::CleanUp))
     }
 
-    /// Returns whether a request was abandoned and never answered. The directory may still do so.
+    /// Returns whether a request was abandoned and never answered. The directory may still answer it.
     pub fn expects_strays(&self) -> bool {
         self.expects_strays
     }
@@ -183,14 +183,15 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
         self.requests.push_back((id, Request::CleanUp));
     }
 
-    /// Processes a client's abandon. Returns true if that ends a request without a [`Piece`] that is its last.
+    /// Processes a client's abandon. Returns true if this ends a request for which no final [`Piece`] will be
+    /// delivered.
     pub fn abandon(&mut self, client: &Client, abandon: &[u8], peek: &Peek) -> bool {
         let target = element::take(&mut &abandon[peek.op_offset..]).ok().and_then(|abandon| message_id(abandon.body));
         let Some((id, request)) = target.and_then(|target| self.oldest(client, target)) else { return false };
         let id = *id;
         *request = Request::Unwanted;
         self.has_unwanted = true;
-        // The client needs the rest of a message that it has a part of.
+        // A client that has received part of a message must still receive the rest of it.
         let Some(passing) = self.passing.as_mut().filter(|passing| passing.id == id) else { return true };
         passing.is_last = true;
         false
@@ -209,9 +210,9 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
 
     /// Appends the abandons that are due to `out`. Call it before every write.
     ///
-    /// They go in small batches, each followed by a ping, and the next batch waits for its answer. If a client left
-    /// with many open searches and all were abandoned at once, slapd's queue could overflow, and it would close the
-    /// connection of all other clients too.
+    /// Abandons are sent in small batches, each followed by a ping, and the next batch waits for its answer. If a
+    /// client left with many open searches and all were abandoned at once, slapd's queue could overflow, and it would
+    /// close the connection of all other clients too.
     pub fn send_abandons(&mut self, out: &mut Vec<u8>) {
         if !self.has_unwanted || self.requests.iter().any(|(_, request)| *request == Request::Ping) {
             return;
@@ -229,8 +230,8 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
         }
     }
 
-    /// Hands the answers in `octets` to `deliver`. Returns the number of bytes that were processed. Call again with the
-    /// others in front when more have arrived.
+    /// Passes the responses in `octets` to `deliver`, and returns the number of bytes processed. When more data
+    /// arrives, call it again with the unprocessed bytes first.
     pub fn answers(
         &mut self,
         octets: &[u8],

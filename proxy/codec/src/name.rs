@@ -266,7 +266,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_short_way_for_plain_names_gives_the_same_result() {
+    fn the_fast_path_for_plain_names_gives_the_same_result() {
         const OCTETS: &[u8; 8] = b"A1=,. +#";
         let mut plain = 0;
         for number in 0..1 << 18 {

@@ -8,7 +8,7 @@ use crate::{edit, op, paged};
 #[derive(Clone, Copy)]
 pub struct SearchRequest<'a> {
     pub base: &'a [u8],
-    /// Its inside is not checked.
+    /// The encoded filter, whose contents are not validated.
     pub filter: Element<'a>,
     attributes: &'a [u8],
     pub controls: Controls<'a>,

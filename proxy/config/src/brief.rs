@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_differs_from_the_default_is_written() {
+    fn only_fields_that_differ_from_their_default_are_written() {
         let written = json!({
             "listeners": [{"name": "a", "address": "127.0.0.1:3389"}],
             "upstreams": [{"name": "b", "host": "localhost", "weight": 0, "tls": {"mode": "LDAPS"}}],

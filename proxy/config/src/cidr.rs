@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_say_what_was_meant() {
+    fn errors_suggest_the_network_that_was_probably_meant() {
         let fault = |text: &str| text.parse::<Cidr>().unwrap_err();
         assert!(matches!(fault("10.0.0.1/8"), CidrError::HostBits(meant) if meant.to_string() == "10.0.0.0/8"));
         assert!(matches!(fault("10.0.0.1"), CidrError::NoPrefix(meant) if meant.to_string() == "10.0.0.1/32"));

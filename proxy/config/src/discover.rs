@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_domain_follows_the_last_underscore() {
+    fn the_domain_is_the_part_of_the_name_after_the_last_underscore_label() {
         for (name, domain) in [
             ("_ldap._tcp.Corp.Example.", Some("corp.example")),
             ("_ldap._tcp.Berlin._sites.dc._msdcs.corp.example", Some("corp.example")),

@@ -107,7 +107,8 @@ impl Layers {
 
 /// The layers that decide a field.
 struct Origin<'a> {
-    /// Several for a mapping. If no layer has the field, those of its nearest parent.
+    /// The layers that set the field; a mapping can have several. If no layer has the field, the layers of its nearest
+    /// parent.
     layers: Vec<&'a Layer>,
     /// `false` if the field is absent or `null`.
     is_set: bool,
@@ -146,7 +147,7 @@ fn child<'n, 'p>(node: &'n Node, path: &'p str) -> Option<(&'n Node, &'p str)> {
     }
 }
 
-/// Adds a problem for each further time that a mapping in `node` has the same field.
+/// Adds a problem for each duplicate field of a mapping in `node`.
 fn repetitions(path: &str, node: &Node, problems: &mut Vec<Problem>) {
     match node {
         _ if path.len() > MAX_PATH_BYTES => {}
@@ -200,14 +201,14 @@ mod tests {
     }
 
     #[test]
-    fn a_repeated_field_belongs_to_the_file_that_repeats_it() {
+    fn a_duplicate_field_is_reported_for_the_file_that_contains_the_duplicate() {
         let layers = layers(&["a: 1\nb: [{c: 1, c: 2, c: 3}]", "a: 2", "a: 3\na: 4"]);
         let told: Vec<_> = layers.repetitions().into_iter().map(|problem| (problem.files, problem.path)).collect();
         assert_eq!(told, [("0", "b[0].c"), ("0", "b[0].c"), ("2", "a")].map(|(file, path)| (file.into(), path.into())));
     }
 
     #[test]
-    fn every_value_has_an_origin() {
+    fn every_value_can_be_traced_to_the_file_that_set_it() {
         let layers = layers(&["a: {b: 1, c: 2}\nl: [{x: 1}]", "a: {b: 3}\ns: 1\nn: {d: 1}", "s: {t: 1}\nn:"]);
         for (path, files, set_by) in [
             ("a.b", "1", Some("1")),

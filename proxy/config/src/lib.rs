@@ -196,7 +196,7 @@ pub struct Limits {
     /// The maximum size of a request, in bytes. Clients that have not logged in are limited to 256 KiB. Default:
     /// 16777216 (16 MiB).
     #[serde(skip_serializing_if = "Option::is_none")]
-    // A bind with a certificate or a Kerberos ticket does not fit into less.
+    // The minimum must fit a bind with a certificate or a Kerberos ticket.
     #[schemars(range(min = 4_096, max = 1 << 30))]
     pub max_message_bytes: Option<u32>,
     /// The time that a client has to finish sending a request after its first byte, in seconds. A large request gets

@@ -12,16 +12,17 @@ use super::problem::Problem;
 pub(super) const MAX_TEXT_BYTES: usize = 4 << 20;
 /// Deeper than any configuration and shallow enough for every stack.
 const MAX_DEPTH_LEVELS: usize = 64;
-/// The most names, values, lists and mappings, with every alias counted as what it stands for.
+/// The maximum number of names, values, lists, and mappings, counted with all aliases expanded.
 const MAX_VALUES: usize = 500_000;
-/// The total length of all texts, with every alias counted as what it stands for.
+/// The maximum total length of all strings, counted with all aliases expanded.
 const MAX_EXPANDED_BYTES: usize = 64 << 20;
-/// The most fields of one mapping. No real section has a tenth as many.
+/// The maximum number of fields in one mapping. No real section has a tenth as many.
 pub(super) const MAX_FIELDS: usize = 1_000;
-/// The most listeners and verdict rules. Each is compared with all before it, so the time grows quadratically.
+/// The maximum number of listeners, and of verdict rules. Each item is compared with all earlier ones, so the time
+/// grows quadratically.
 pub(super) const MAX_COMPARED_ITEMS: usize = 10_000;
 pub(super) const MAX_NAME_BYTES: usize = 200;
-/// Longer than the path of any field. What lies deeper is below a field that is reported as unknown.
+/// Longer than the path of any known field. A longer path can only be below a field that is reported as unknown.
 pub(super) const MAX_PATH_BYTES: usize = 120;
 
 /// Returns the limits for the YAML parser. Its other limits are turned off, because these already imply a bound for
@@ -39,13 +40,13 @@ pub(super) fn of_file() -> Option<Budget> {
     }
 }
 
-/// Refuses a file whose aliases stand for too many values. The parser would find that only by writing them out, which takes
-/// seconds.
+/// Rejects a file whose aliases expand to too many values. The parser would detect that only by expanding them, which
+/// takes seconds.
 pub(super) fn check_aliases(text: &str) -> Result<(), Problem> {
     if text.contains('*') && count_values(text) > MAX_VALUES { Err(too_many_values()) } else { Ok(()) }
 }
 
-/// Counts up to the first mistake or excess, which the parser then reports.
+/// Counts values up to the first syntax error or exceeded limit, which the parser then reports.
 fn count_values(text: &str) -> usize {
     let mut count = 0;
     let mut size_by_anchor = HashMap::new();

@@ -5,10 +5,10 @@ use std::net::{IpAddr, SocketAddr};
 use super::syntax::{NO_BREAK_SPACES, single_quoted, without_space};
 use super::tree::{Node, quoted};
 
-/// The cause and the remedy.
+/// The cause of a problem and its fix.
 pub(super) type Explained = (String, String);
 
-/// A longer text is not echoed in a remedy.
+/// A longer value is not repeated in a suggested fix.
 const MAX_ECHOED_BYTES: usize = 200;
 
 const ONE_HOST_REMEDY: &str = "add one upstream for each host, or in a relay, one target for each host";
@@ -45,8 +45,8 @@ impl Fields<'_> {
     }
 }
 
-/// Returns the remedy for an unknown field that is really a slip in the YAML syntax. In `{bindDN: cn=a,dc=b}`, for
-/// example, the comma ends the value, and `dc=b` becomes the name of a field.
+/// Returns the fix for an unknown field that is really a YAML syntax error. In `{bindDN: cn=a,dc=b}`, for example, the
+/// comma ends the value, and `dc=b` becomes the name of a field.
 pub(super) fn slip(name: &str, fields: &Fields<'_>) -> Option<String> {
     if name.contains(NO_BREAK_SPACES) {
         return Some("replace the no-break spaces in this line by plain ones".to_owned());
@@ -65,7 +65,7 @@ pub(super) fn slip(name: &str, fields: &Fields<'_>) -> Option<String> {
         .then(|| "remove the comma from the number before it: between `{` and `}`, that ends a value".to_owned())
 }
 
-/// Returns the remedy for a known field that YAML could not separate from its value, as in `ttlSeconds:600` or
+/// Returns the fix for a known field that YAML could not separate from its value, as in `ttlSeconds:600` or
 /// `ttlSeconds=600`.
 fn missing_separator(text: &str, fields: &Fields<'_>) -> Option<String> {
     if let Some(field) = without_space(text).filter(|field| fields.names.contains(field)) {
@@ -75,7 +75,7 @@ fn missing_separator(text: &str, fields: &Fields<'_>) -> Option<String> {
     fields.names.contains(&field).then(|| format!("use `{field}: ` in place of `{field}=`"))
 }
 
-/// Returns what a person means by a value such as `off`.
+/// Returns the Boolean that the user means by a value such as `off`.
 fn on_or_off(node: &Node) -> Option<bool> {
     match node {
         Node::Bool(is_on) => Some(*is_on),
@@ -92,8 +92,8 @@ pub(super) fn turning_off(section: &str) -> String {
     format!("remove the entire `{section}` section to disable it")
 }
 
-/// Returns the remedy for the unknown field `name`, which is spelled nearly like `known`. Returns `None` if it means
-/// the opposite: somebody who wrote `minConnections` must not be told to write `maxConnections`.
+/// Returns the fix for the unknown field `name`, which is spelled nearly like `known`. Returns `None` if it means the
+/// opposite: a user who wrote `minConnections` must not be told to write `maxConnections`.
 pub(super) fn misspelling(name: &str, known: &str) -> Option<String> {
     let bound = |name: &str| ["min", "max"].into_iter().find(|bound| name.to_lowercase().starts_with(bound));
     if bound(name).is_some() && bound(name) != bound(known) {
@@ -110,7 +110,7 @@ fn unit_of(name: &str) -> Option<&'static str> {
     units.into_iter().find(|unit| name.to_lowercase().contains(unit.trim_end_matches('s')))
 }
 
-/// Returns the remedy for `enabled` and its like in the section `section`, which has no such field.
+/// Returns the fix for `enabled` or a similar field in the section `section`, which has no such field.
 pub(super) fn switch(section: &str, name: &str, value: &Node, fields: &Fields<'_>) -> Option<String> {
     let is_on = match name {
         "enabled" | "enable" | "active" => on_or_off(value)?,
@@ -133,7 +133,7 @@ pub(super) fn switch(section: &str, name: &str, value: &Node, fields: &Fields<'_
     Some(format!("set `mode` to {} instead", one_of(modes)))
 }
 
-/// `name` is that of the field; `None` for an item of a list.
+/// Explains a value that should be a string. `name` is the field's name, or `None` for a list item.
 pub(super) fn not_fields(name: Option<&str>, fields: &Fields<'_>, node: &Node) -> Explained {
     let chosen = |text: &str| {
         fields.choices.iter().find_map(|(field, choices)| {
@@ -186,7 +186,7 @@ pub(super) fn not_a_choice(choices: &[&str], node: &Node) -> Explained {
     (format!("{} is not a valid value", quoted(text)), remedy)
 }
 
-/// Explains a value in the quotes that word processors and wikis make. YAML takes them for a part of the text.
+/// Explains a value in the curly quotes that word processors and wikis produce. YAML treats them as part of the string.
 pub(super) fn curly_quotes(text: &str) -> Option<Explained> {
     let rest = text.strip_prefix(CURLY_QUOTES)?;
     // Between `{` and `}`, the value ends at its first comma, before the closing quote.
@@ -196,7 +196,8 @@ pub(super) fn curly_quotes(text: &str) -> Option<Explained> {
     Some((cause, "replace the curly quotes by straight ones (')".to_owned()))
 }
 
-/// Returns the remedy for a field that is written as the manual names it: `upstreamPolicy.reuseConnections: false`.
+/// Returns the fix for a field that is written as a dotted path, as in the manual: `upstreamPolicy.reuseConnections:
+/// false`.
 pub(super) fn nested(path: &str, value: &Node) -> String {
     let mut text = match value {
         Node::Bool(value) => value.to_string(),
@@ -220,7 +221,7 @@ fn may_be_echoed(text: &str) -> bool {
     text.len() <= MAX_ECHOED_BYTES && !text.contains(char::is_control)
 }
 
-/// `name` is that of the field; `None` for an item of a list.
+/// Explains a value that should be a string. `name` is the field's name, or `None` for a list item.
 pub(super) fn not_a_text(name: Option<&str>, node: &Node) -> Explained {
     let remedy = match node {
         Node::Integer(number) if name == Some("mode") => {

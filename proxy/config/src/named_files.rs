@@ -11,13 +11,13 @@ use super::{ClientTls, Config};
 /// No certificate bundle is longer. The limit prevents a wrong path (`/dev/zero`) from filling the memory.
 const MAX_FILE_BYTES: u64 = 4 << 20;
 
-/// The use of a named file.
+/// How the proxy uses a file that the configuration names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
     /// The contents are read, and watched for changes.
     Contents,
     Socket,
-    /// The proxy writes it.
+    /// The proxy writes this file.
     State,
 }
 

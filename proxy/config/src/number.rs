@@ -1,4 +1,4 @@
-//! The numbers that a field takes. Explains a value that is not one of them, and finds the number that was meant.
+//! The valid ranges of numeric fields. Explains an invalid value, and finds the number that the user meant.
 
 use std::ops::RangeInclusive;
 
@@ -29,7 +29,7 @@ const BYTES: Units = &[
 ];
 const COUNT: Units = &[(&["k"], 1e3), (&["m"], 1e6)];
 
-/// The numbers that a field takes, as `#[schemars(range)]` beside it says.
+/// The valid range of a field, as declared by its `#[schemars(range)]` attribute.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Range {
     /// Any 16-bit number. Port 0 is refused later, by the rules of the fields where it makes no sense.
@@ -159,7 +159,8 @@ fn parse_quantity(path: &str, text: &str) -> Option<f64> {
     Some(sum? / own)
 }
 
-/// Reads `20.000` as much of Europe does. YAML has taken it for 20, and dropped the zeros.
+/// Interprets the point in `20.000` as a thousands separator, as much of Europe does. YAML has parsed it as 20 and
+/// dropped the zeros.
 fn with_point_as_thousands_separator(number: f64) -> Option<i64> {
     let digits = format!("{number:.3}");
     ((1.0..1000.0).contains(&number) && digits.parse() == Ok(number)).then(|| digits.replace('.', "").parse().ok())?

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::RangeInclusive;
 
-/// One problem: the field, the cause and the remedy.
+/// One problem: the field, the cause and the fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// The files that contain the field, if the configuration has several; else empty.
@@ -58,7 +58,7 @@ impl fmt::Display for Problems {
 #[derive(Debug, Default)]
 pub struct Report {
     unreadable: BTreeSet<String>,
-    /// The allowed range of each unreadable numeric field, for its remedy.
+    /// The allowed range of each unreadable numeric field, for its suggested fix.
     ranges: BTreeMap<String, RangeInclusive<u32>>,
     problems: Vec<Problem>,
     warnings: Vec<Problem>,
@@ -98,7 +98,7 @@ impl Report {
         }
     }
 
-    /// Notes the allowed range of `path`, so that the remedy can name it if the field could not be read.
+    /// Notes the allowed range of `path`, so that the suggested fix can name it if the field could not be read.
     pub(crate) fn allow(&mut self, path: &str, range: RangeInclusive<u32>) {
         if self.unreadable.contains(path) {
             self.ranges.insert(path.to_owned(), range);
@@ -134,13 +134,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_problem_is_printed_as_path_cause_and_remedy() {
+    fn a_problem_is_printed_as_path_cause_and_fix() {
         let problem = Problem::new("upstreams[1].tls.caFile", "no such file", "write the path of a PEM file");
         assert_eq!(problem.to_string(), "upstreams[1].tls.caFile: no such file; write the path of a PEM file");
     }
 
     #[test]
-    fn what_follows_from_an_unreadable_field_is_not_reported() {
+    fn problems_that_result_from_an_unreadable_field_are_not_reported() {
         let mut report = Report::new(vec!["listeners[1].address".into()]);
         report.problem("listeners[1]", &[], "neither", "");
         report.problem("listeners[1].address", &[], "bad", "");

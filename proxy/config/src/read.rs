@@ -17,7 +17,7 @@ pub fn files(files: &[PathBuf]) -> Result<Layers, Problems> {
     contents(files.iter().map(|file| (file.clone(), read_bounded(file))).collect())
 }
 
-/// Does the same as [`files`], with what the caller has read from each.
+/// Like [`files`], but takes contents that the caller has already read.
 pub fn contents(files: Vec<Contents>) -> Result<Layers, Problems> {
     let (layers, problems) = parsed(files);
     if problems.is_empty() { Ok(layers) } else { Err(Problems(problems)) }

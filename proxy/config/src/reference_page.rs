@@ -178,7 +178,7 @@ fn kind(schema: &Value) -> String {
     }
 }
 
-/// Explains each value of a field that has a few.
+/// Describes each allowed value of an enum field.
 fn choices(schema: &Value) -> String {
     let mut text = String::new();
     for choice in list(&schema["oneOf"]) {

@@ -31,7 +31,7 @@ struct Membership<'a> {
 
 type IsSame = fn(&RestartOnly<'_>, &RestartOnly<'_>) -> bool;
 
-/// Stands for adding or removing the section.
+/// The path that represents adding or removing the whole `cluster` section.
 const WHOLE_CLUSTER: &str = "cluster";
 
 /// Both the refusal of a reload and the marks in the reference come from this list.

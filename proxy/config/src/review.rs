@@ -30,8 +30,8 @@ pub fn review(text: &str) -> Result<Reviewed, Problems> {
     Ok(Reviewed { config: written, hash, warnings })
 }
 
-/// Returns `admin` of a configuration, for the commands that ask its proxy. It opens no other file and ignores mistakes
-/// elsewhere, because the proxy goes on with its last good configuration.
+/// Returns the `admin` section of a configuration, for the commands that query its proxy. It opens no other file and
+/// ignores errors elsewhere, because the proxy keeps running with its last valid configuration.
 pub fn admin_of(layers: &Layers) -> Result<Admin, Problems> {
     let Read { written, mut problems, unreadable, .. } = Read::of(layers)?;
     // Problems outside `admin` are ignored, unless they suggest that the address was meant to be set. After the typo
@@ -108,7 +108,7 @@ impl<'a> Read<'a> {
         problems.extend(shape_problems);
         let listeners = value["listeners"].clone();
         let written = serde_json::from_value(value).map_err(|error| {
-            // The shape check knows every rule of the types. If it misses one, the message of serde is shown.
+            // The shape check should catch every type error. If it misses one, serde's message is shown.
             problems.push(Problem::new("", error.to_string(), "correct that field"));
             Problems(std::mem::take(&mut problems))
         })?;

@@ -1,4 +1,4 @@
-//! `searchCache`: the searches whose answers are remembered.
+//! `searchCache`: the searches whose answers are cached.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -17,7 +17,7 @@ pub struct HashKey(Zeroizing<[u8; 32]>);
 pub enum HashKeyError {
     #[error("it contains {0} bytes, which is neither 32 raw bytes nor the base64 of 32, saved as UTF-8")]
     WrongLength(usize),
-    /// Such a file was allocated and never filled.
+    /// All bytes are the same, as in a file that was allocated but never filled.
     #[error("all 32 bytes are equal")]
     Constant,
 }
@@ -61,7 +61,7 @@ fn from_base64(contents: &[u8]) -> Option<Zeroizing<[u8; 32]>> {
     bytes.as_slice().try_into().ok().map(Zeroizing::new)
 }
 
-/// The account with which the proxy reads the directory.
+/// The service account with which the proxy reads the directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DirectoryLogin {
     pub name: String,
@@ -121,7 +121,7 @@ impl DirectoryPassword {
     }
 }
 
-/// Something in a password file that is rarely part of a password. It is sent all the same.
+/// Content of a password file that is rarely part of a real password. The password is still sent unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PasswordDoubt {
     #[error("it has several lines")]
@@ -139,7 +139,7 @@ pub enum PasswordDoubt {
 }
 
 impl PasswordDoubt {
-    /// Returns what is doubtful about `password`.
+    /// Returns the reasons to suspect that `password` is not what the user intended.
     pub fn of(password: &DirectoryPassword) -> Vec<Self> {
         let text = String::from_utf8_lossy(password.expose());
         let word = text.trim();
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_loses_only_its_line_end() {
+    fn only_the_line_ending_is_stripped_from_a_password() {
         let read = |contents: &[u8]| DirectoryPassword::from_file_contents(contents).map(|read| read.expose().to_vec());
         for (contents, password) in [("s3cret", "s3cret"), ("a b \n", "a b "), ("x\r\n", "x"), ("x\n\n", "x")] {
             assert_eq!(read(contents.as_bytes()), Ok(password.as_bytes().to_vec()), "{contents:?}");
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_one_line() {
+    fn an_account_name_must_be_a_single_line() {
         for (contents, name) in [
             ("cn=a,dc=b", Ok("cn=a,dc=b")),
             ("cn=Ärzte Nord\r\n", Ok("cn=Ärzte Nord")),
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_one_word() {
+    fn a_token_must_be_a_single_word() {
         let token = AdminToken::from_file_contents(b"  s3cret-token\n").unwrap();
         assert!(token.matches(b"s3cret-token"));
         assert!(!token.matches(b"s3cret-toke") && !token.matches(b"") && !token.matches(b"s3cret-token\n"));

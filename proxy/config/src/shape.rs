@@ -15,7 +15,7 @@ use super::number::{Range, WrongNumber};
 use super::problem::Problem;
 use super::tree::{Node, element, field, quoted};
 
-/// A tree that fits the schema, and the problems of the parts that did not.
+/// A tree that conforms to the schema, and the problems with the parts that did not.
 #[derive(Debug)]
 pub(crate) struct Shaped {
     /// Deserialises as [`Config`].
@@ -67,7 +67,7 @@ enum Kind<'s> {
     Bool,
 }
 
-/// What a text must be.
+/// The format that a string must have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Format {
     Any,
@@ -180,7 +180,7 @@ impl<'s> Walker<'s> {
         for (name, node) in fields {
             let here = field(path, name);
             if !seen.insert(name.as_str()) {
-                // The repetition itself is reported for each file. The first value counts for all other checks.
+                // Duplicate fields are reported separately for each file. All other checks use the first value.
                 if let Some(schema) = properties.get(name) {
                     drop(self.fit(&here, node, schema));
                 }
@@ -191,7 +191,7 @@ impl<'s> Walker<'s> {
                 continue;
             };
             if *node == Node::Null {
-                // A heading whose lines are all commented out means the default.
+                // A section whose lines are all commented out gets its default value.
                 if required.contains(&name.as_str()) {
                     let _ = self.refuse(&here, "the field has no value".into(), self.how_to_write(name, schema));
                     object.insert(name.clone(), self.placeholder(schema));
@@ -265,7 +265,7 @@ impl<'s> Walker<'s> {
         let _ = self.refuse(&field(path, name), "no such field".into(), remedy);
     }
 
-    /// Returns the remedy for a name with dots that begins with a section: one in `properties`, or one of the top level.
+    /// Returns the fix for a name with dots that begins with a section: one in `properties`, or one of the top level.
     fn dotted(&self, (name, value): (&str, &Node), properties: &Map<String, Value>) -> Option<String> {
         let is_path = name.contains('.') && name.chars().all(|c| c.is_ascii_alphanumeric() || ".[]".contains(c));
         let section = name.split(['.', '[']).next().filter(|_| is_path)?;
@@ -440,17 +440,17 @@ mod tests {
         "listeners:\n- {name: a, address: \"127.0.0.1:3389\"}\nupstreams:\n- {name: b, host: localhost}\n";
 
     #[test]
-    fn a_small_file_fits() {
+    fn a_minimal_valid_file_has_no_problems() {
         assert_eq!(problems(GOOD), Vec::<String>::new());
     }
 
     #[test]
-    fn a_heading_with_nothing_below_means_the_default() {
+    fn an_empty_section_gets_its_default_value() {
         assert_eq!(problems(&format!("{GOOD}cache:\nserverTLS:\n")), Vec::<String>::new());
     }
 
     #[test]
-    fn an_unknown_field_gets_the_nearest_name_or_the_section_where_it_belongs() {
+    fn an_unknown_field_error_suggests_the_closest_name_or_the_correct_section() {
         let found = problems(&format!("{GOOD}chache: {{ttl: 5}}\nttlSeconds: 3\nzzz: 1\nservertls: {{}}\n"));
         assert_eq!(found[0], "chache: no such field; use `cache`");
         assert_eq!(
@@ -465,7 +465,7 @@ mod tests {
     }
 
     #[test]
-    fn every_enum_is_listed_and_capitals_are_explained() {
+    fn an_invalid_enum_value_lists_the_choices_and_explains_capitalization() {
         let found = problems("listeners: [{name: a, tls: ldaps}, {name: b, tls: Yes}]\nupstreams: []\n");
         assert_eq!(
             found,

@@ -1,4 +1,4 @@
-//! `statusPage`: the page on which the help desk sees why somebody cannot log in.
+//! `statusPage`: the page on which the help desk sees why a user cannot log in.
 
 use std::net::SocketAddr;
 

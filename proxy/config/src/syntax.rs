@@ -15,7 +15,8 @@ pub(super) fn problem(text: &str, error: &serde_saphyr::Error) -> Problem {
     }
     let location = error.location();
     let place = location.map(|at| format!(" in line {}, column {}", at.line(), at.column())).unwrap_or_default();
-    // The library puts the position at the end of the first line. The position from above replaces it.
+    // The YAML library appends a position to the first line of its message. Replace it with the position determined
+    // above.
     let message = error.to_string();
     let message = message.lines().next().unwrap_or_default();
     let message = message.split(" at line ").next().unwrap_or(message);
@@ -108,7 +109,7 @@ fn address(line: &str) -> Option<Mistake> {
     })
 }
 
-/// Finds a value that is alone in its line, and begins with a sign of YAML or holds a colon.
+/// Finds an unquoted value that is alone on its line, and begins with a YAML indicator character or contains a colon.
 fn unquoted(line: &str) -> Option<Mistake> {
     let (name, rest) = line.split_once(": ")?;
     let value = rest.split(" #").next()?.trim();

@@ -23,7 +23,7 @@ pub fn decode(contents: &[u8]) -> Result<Zeroizing<String>, NotText> {
     if let Some(at) = text.find(is_invalid) {
         return Err(NotText { line: text[..at].split('\n').count() });
     }
-    // Joined files have a byte order mark at the start of each part.
+    // Concatenated files have a byte order mark at the start of each part.
     Ok(Zeroizing::new(text.split_inclusive('\n').map(|line| line.trim_start_matches(BYTE_ORDER_MARK)).collect()))
 }
 
@@ -33,7 +33,8 @@ pub fn decode_lossy(contents: &[u8]) -> Result<Zeroizing<String>, NotText> {
     if encoding == UTF_8 {
         return decode(Zeroizing::new(text.into_owned()).as_bytes());
     }
-    // The dashes of a section in ASCII that was appended to UTF-16 become this character, and the section would be lost.
+    // If an ASCII PEM section was appended to a UTF-16 file, its dashes decode to this character, and the section would
+    // be silently lost.
     let text = decode(contents)?;
     text.lines().position(|line| line.contains('\u{2d2d}')).map_or(Ok(()), |index| Err(NotText { line: index + 1 }))?;
     Ok(text)
@@ -64,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_keeps_the_spaces_of_its_own_line() {
+    fn spaces_on_the_line_of_a_value_are_preserved() {
         for (text, expected) in [
             ("", ""),
             ("\r\n", ""),

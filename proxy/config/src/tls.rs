@@ -1,4 +1,4 @@
-//! The choices of TLS that a configuration makes.
+//! The TLS options of a configuration.
 
 use rustls_pki_types::ServerName;
 use schemars::JsonSchema;

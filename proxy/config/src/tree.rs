@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn keeps_order_and_repeated_keys() {
+    fn the_tree_preserves_key_order_and_duplicate_keys() {
         let fields = map("b: 1\na: 2\nb: 3\n");
         assert_eq!(
             fields,
@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_may_name_its_base_in_either_case() {
+    fn a_numeric_base_prefix_may_be_upper_or_lower_case() {
         for port in ["0x185", "0X185", "0o605", "0O605", "0b110000101", "0B110000101"] {
             assert_eq!(map(&format!("port: {port}\n")), [("port".into(), Node::Integer(389))], "{port}");
         }
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn scalar_and_list_files_are_explained() {
+    fn a_file_that_is_a_scalar_or_a_list_gets_an_explanatory_error() {
         assert_eq!(parse("- a\n").unwrap_err().cause, "the file contains a list");
         assert_eq!(parse("hello\n").unwrap_err().cause, "the file contains the text \"hello\"");
     }

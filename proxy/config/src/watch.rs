@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn follows_the_kubelets_symlink_swap() {
+    fn the_fingerprint_detects_the_kubelets_symlink_swap() {
         let folder = tempfile::tempdir().unwrap();
         let root = folder.path();
         for (generation, contents) in [("..1", "old"), ("..2", "new")] {

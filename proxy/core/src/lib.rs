@@ -1,5 +1,5 @@
-//! Everything that bindproxy decides. Time, randomness and bytes come in as arguments, so the simulations run this very
-//! code.
+//! The decision logic of bindproxy. Time, randomness and bytes come in as arguments, so the simulations run the
+//! production code.
 //!
 //! Start with [`store`], the negative cache of failed binds, and [`decision`], which judges a bind by its [`account`].
 //!
@@ -11,8 +11,8 @@
 //! * A *read* fetches the state of an account from the directory, and a *change* is a change of its password.
 //! * A *verdict* is the directory's answer to a bind.
 //! * A *lease* is the right to send one name and password to the directory, while identical binds wait for the answer.
-//! * A *flush* is an administrator's request to forget failures. It is one cause of a *purge*, which voids the earlier
-//!   failures of a name.
+//! * A *flush* is an administrator's request to clear cached failures. It is one cause of a *purge*, which voids the
+//!   earlier failures of a name.
 
 pub mod account;
 pub mod cluster;

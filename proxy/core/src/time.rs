@@ -1,4 +1,4 @@
-//! Time as a value, with a type for each of the two clocks.
+//! Types for points in time: one for cluster time, and one for the process's monotonic clock.
 
 use std::time::Duration;
 

@@ -333,7 +333,7 @@ impl Connection {
         self.pending.insert(id, handle);
     }
 
-    /// Sends an answer, then the answers that were held back for it.
+    /// Sends an answer, then the answers that were deferred until this one.
     async fn reply(
         &mut self,
         stream: &mut Stream,

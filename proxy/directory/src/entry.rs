@@ -232,7 +232,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spellings_of_one_name_fold_to_the_same() {
+    fn spellings_of_one_name_fold_to_the_same_key() {
         let folded = fold_dn("uid=alice,ou=people,dc=example,dc=org").unwrap();
         for spelling in [
             "UID=Alice , ou = People,dc=example,DC=org",

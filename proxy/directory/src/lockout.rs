@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn the_third_failure_locks_until_it_is_unlocked() {
+    fn the_third_failure_locks_the_account_until_it_is_unlocked() {
         let policy = Policy::default();
         let mut account = Account::default();
         for second in 0..3 {
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_success_starts_the_count_anew() {
+    fn a_success_resets_the_failure_count() {
         let policy = Policy::default();
         let mut account = Account::default();
         account.failed(&policy, at(0));
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_with_a_duration_ends_exactly_then() {
+    fn a_lockout_ends_exactly_after_its_duration() {
         let policy = Policy { lockout_duration: Some(Duration::from_secs(60)), ..Policy::default() };
         let mut account = Account::default();
         for _ in 0..3 {
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_limit_nothing_locks() {
+    fn without_a_lockout_threshold_no_account_is_locked() {
         let policy = Policy { max_failures: None, ..Policy::default() };
         let mut account = Account::default();
         for second in 0..1000 {

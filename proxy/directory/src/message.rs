@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn another_message_id_changes_nothing_else() {
+    fn replacing_the_message_id_leaves_the_rest_of_the_message_unchanged() {
         let frame = message(7, &result(op::BIND_RESPONSE, 49, b"", b"x", b""), &[password_policy_response(None)]);
         assert_eq!(with_message_id(&with_message_id(&frame, 9999).unwrap(), 7).unwrap(), frame);
     }

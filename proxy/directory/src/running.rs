@@ -120,7 +120,7 @@ impl RunningDirectory {
         let _ = self.announcements.send(announcement);
     }
 
-    /// Returns true if every open connection has taken every announcement.
+    /// Returns true if every open connection has received every announcement.
     pub fn has_announced(&self) -> bool {
         self.announcements.is_empty()
     }

@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn searches_are_told_apart_by_their_base() {
+    fn a_rule_can_match_searches_by_their_base() {
         let mut script = Script::default();
         script.when(Match::search().named("dc=b"), Behaviour::AfterNext);
         assert_eq!(decide(&mut script, &build::base_search(1, "DC=B", &[], 0)), Some(Behaviour::AfterNext));
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn no_password_is_printed() {
+    fn debug_output_of_a_script_shows_no_password() {
         let mut script = Script::default();
         script.when(Match::bind().with_password("s3cret"), Behaviour::Twice);
         assert!(!format!("{script:?}").contains("s3cret") && !format!("{script:?}").contains("[115,"));

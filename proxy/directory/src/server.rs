@@ -35,7 +35,8 @@ pub struct Options {
     pub entries: Vec<Entry>,
     /// A simple bind with the password `rc52` gets result code 52.
     pub results_from_passwords: bool,
-    /// Shows enough of OpenLDAP for a proxy to read accounts: the class of its rootDSE, and `entryUUID`.
+    /// Exposes enough OpenLDAP attributes for a proxy to read accounts: the object class of the rootDSE, and
+    /// `entryUUID`.
     pub shows_accounts: bool,
     /// The date at which the directory's time starts, as the time since 1970.
     pub epoch: Duration,
@@ -72,7 +73,7 @@ impl Drop for Listeners {
     /// a connection that the test expects to be refused.
     fn drop(&mut self) {
         for listener in std::iter::once(&self.plain).chain(&self.ldaps) {
-            // Closing follows in any case.
+            // Ignore errors: the socket is closed afterwards in any case.
             let _ = SockRef::from(listener).shutdown(Shutdown::Read);
         }
     }

@@ -41,7 +41,7 @@ async fn within<T>(future: impl Future<Output = T>) -> T {
 }
 
 #[tokio::test]
-async fn identical_wrong_passwords_lock_and_the_owner_is_refused() {
+async fn a_repeated_incorrect_password_locks_the_account_and_the_user_is_rejected() {
     let directory = start().await;
     for _ in 0..20 {
         assert_eq!(bind(&directory, ALICE, "stale").await, 49);
@@ -60,7 +60,7 @@ async fn identical_wrong_passwords_lock_and_the_owner_is_refused() {
 }
 
 #[tokio::test]
-async fn a_lock_runs_out_with_the_directorys_clock() {
+async fn a_lockout_expires_when_the_directorys_clock_advances() {
     let policy = Policy { lockout_duration: Some(Duration::from_secs(300)), ..Policy::default() };
     let directory = Directory::start(Options { policy, ..Options::default() }).await.unwrap();
     for _ in 0..3 {
@@ -112,7 +112,7 @@ async fn an_unknown_critical_control_is_refused_and_the_password_policy_control_
 }
 
 #[tokio::test]
-async fn each_flavour_words_a_lock_in_its_own_way() {
+async fn each_flavour_reports_a_lockout_in_its_own_format() {
     let cases = [
         (Flavour::OpenLdap, 49, ""),
         (Flavour::DirectoryServer389, 19, "Exceed password retry limit"),
@@ -173,7 +173,7 @@ async fn searches_select_entries_and_attributes() {
     assert_eq!(nothing[0].result().unwrap().0, 32);
     let root = client.search(&build::base_search(5, "", &["supportedControl"], 0)).await.unwrap();
     assert!(root[0].frame.windows(oid::PASSWORD_POLICY.len()).any(|window| window == oid::PASSWORD_POLICY));
-    // Only the owner may read a password.
+    // A user may read only their own password.
     let own = search(6, ALICE, SearchRequestScope::BaseObject, 0, Filter::Present("userPassword".into()), &[]);
     assert_eq!(client.search(&own).await.unwrap().len(), 1);
     client.bind(ALICE, "alicepw").await.unwrap();
@@ -181,7 +181,7 @@ async fn searches_select_entries_and_attributes() {
 }
 
 #[tokio::test]
-async fn an_administrator_unlocks_and_resets() {
+async fn an_administrator_can_unlock_an_account_and_reset_its_password() {
     let directory = start().await;
     for _ in 0..3 {
         bind(&directory, ALICE, "stale").await;
@@ -209,7 +209,7 @@ async fn an_administrator_unlocks_and_resets() {
 }
 
 #[tokio::test]
-async fn sasl_is_answered_but_not_counted() {
+async fn sasl_binds_are_answered_but_their_failures_are_not_counted() {
     let directory = start().await;
     let mut client = Client::connect(directory.addr()).await.unwrap();
     let sasl = |mechanism: &str, credentials: &[u8]| {
@@ -235,7 +235,7 @@ async fn sasl_is_answered_but_not_counted() {
 }
 
 #[tokio::test]
-async fn malformed_input_ends_with_a_notice() {
+async fn malformed_input_ends_the_connection_with_a_notice_of_disconnection() {
     let directory = start().await;
     let mut client = Client::connect(directory.addr()).await.unwrap();
     client.send(b"GET / HTTP/1.0\r\n\r\n").await.unwrap();
@@ -274,7 +274,7 @@ async fn a_script_selects_binds_by_name_and_password() {
 }
 
 #[tokio::test]
-async fn answers_come_late_out_of_order_or_never() {
+async fn a_script_can_delay_reorder_or_omit_answers() {
     let directory = start().await;
     directory.script(|script| {
         script.when(Match::bind().with_password("slow"), Behaviour::Delay(Duration::from_millis(80)));
@@ -293,7 +293,8 @@ async fn answers_come_late_out_of_order_or_never() {
         order.push(within(client.receive()).await.unwrap().peek.message_id);
     }
     assert_eq!(order, [5, 2, 1]);
-    // Slow, held and hang were counted and locked the account; lost was only received.
+    // The binds with the passwords "slow", "held", and "hang" were counted and locked the account. The one with "lost"
+    // was only received.
     assert_eq!((directory.counted(BOB), directory.binds(BOB)), (3, 5));
     let nothing = tokio::time::timeout(Duration::from_millis(50), client.receive()).await;
     assert!(nothing.is_err());
@@ -376,7 +377,7 @@ async fn idle_connections_are_closed_with_or_without_a_notice() {
 }
 
 #[tokio::test]
-async fn it_hangs_on_accept_and_refuses_connections_and_comes_back() {
+async fn the_directory_can_hang_on_accept_refuse_connections_and_recover() {
     let directory = start().await;
     directory.script(|script| script.on_accept = OnAccept::Hang);
     let mut client = Client::connect(directory.addr()).await.unwrap();
@@ -466,7 +467,7 @@ async fn binds_work_over_ldaps_and_starttls() {
 }
 
 #[test]
-fn it_runs_on_a_thread_of_its_own_and_ends_with_its_handle() {
+fn the_directory_can_run_on_its_own_thread_and_stops_when_its_handle_is_dropped() {
     let directory = Directory::start_on_thread(Options::default()).unwrap();
     let address = directory.addr();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -480,7 +481,7 @@ fn it_runs_on_a_thread_of_its_own_and_ends_with_its_handle() {
 }
 
 #[test]
-fn the_openldap_command_line_tools_work_against_it() {
+fn the_openldap_command_line_tools_work_against_the_directory() {
     let directory = Directory::start_on_thread(Options::default()).unwrap();
     let url = format!("ldap://{}", directory.addr());
     let run = |program: &str, arguments: &[&str]| {

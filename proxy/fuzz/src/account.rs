@@ -1,4 +1,4 @@
-//! What clients and directories say about accounts: login names, attributes and times.
+//! Fuzzes the account data that clients and directories send: login names, attributes, and times.
 
 use bindproxy_codec::search::{Entry, Filter};
 use bindproxy_codec::{build, frame, well_formed};
@@ -11,7 +11,7 @@ use bindproxy_core::account::{Directory, DirectoryTime, Kind, Lock, read};
 const NOW: DirectoryTime = DirectoryTime(1_800_000_000_000_000);
 
 /// The first line is a bind name, and each further one is `attribute: value`. The entry is read as an account, as its
-/// policy and as a rootDSE. Every search that follows from it is one that a directory can decode.
+/// policy and as a rootDSE. A directory must be able to decode every search that is built from this input.
 pub fn account(data: &[u8]) {
     let mut lines = data.split(|byte| *byte == b'\n');
     let name = lines.next().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What arrives at the admin port and at the status page.
+//! Fuzzes the HTTP input of the admin port and the status page.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use bindproxy::admin::{flush_body, query, search_explanation};
 use bindproxy::status_page::cookie::{self, LoginCookie, Role, Signer};
 use bindproxy::status_page::login::{LogIn, own_path};
 
-/// The input is a query, a body, and a name that somebody has pasted. A name survives its encoding, and no spelling of it
-/// is empty, which in a filter would match everybody.
+/// The input is used as a query, a body, and a pasted name. A name must survive encoding and decoding, and none of its
+/// spellings may be empty, because an empty value in a filter would match every user.
 pub fn api_query(data: &[u8]) {
     drop(flush_body::parse(data));
     let text = String::from_utf8_lossy(data);

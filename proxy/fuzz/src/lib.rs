@@ -322,8 +322,8 @@ pub fn config(data: &[u8]) {
     }
 }
 
-/// Text files, certificates and keys: plain UTF-8 is itself, UTF-16 means the same, and a byte order mark or a comment
-/// in front changes no certificate.
+/// Text files, certificates, and keys: plain UTF-8 is read unchanged, UTF-16 gives the same text, and a leading byte
+/// order mark or comment changes no certificate.
 pub fn saved_file(data: &[u8]) {
     if let Ok(text) = text_file::decode(data) {
         if let Ok(plain) = std::str::from_utf8(data)
@@ -357,7 +357,7 @@ pub fn proxy_protocol(data: &[u8]) {
         for end in 0..data.len().min(128) {
             match proxy_protocol::parse(mode, &data[..end]) {
                 Ok(None) => {}
-                // A longer prefix may show a better reason.
+                // The whole input must fail too, but possibly with a different error.
                 Err(_) => assert!(whole.is_err(), "after {end} octets"),
                 parsed => assert_eq!(parsed, whole, "after {end} octets"),
             }
@@ -397,7 +397,7 @@ pub fn cluster_frame(data: &[u8]) {
     assert_eq!(wire::decode(&out[wire::LENGTH_FIELD_BYTES..]), Ok(message));
 }
 
-/// The body of a list of introductions: whatever it holds, it is no error, which would close the connection.
+/// The body of a list of introductions: decoding must never fail, because an error would close the connection.
 pub fn introductions(data: &[u8]) {
     let mut frame = [&[0x9A, 0], data].concat();
     frame.truncate(wire::MAX_FRAME_BYTES);

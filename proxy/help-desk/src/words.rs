@@ -20,7 +20,7 @@ pub const NOT_THE_CAUSE: &str =
 pub const NOBODY_IN_LIST: &str = "You entered several names. Either none of them has an account, or the directory \
                                   could not be searched. Look up one name at a time.";
 
-/// Says why a list of locks is incomplete. `limit` is the one at which the directory gave up the search.
+/// Says why a list of locked accounts is incomplete. `limit` is the one at which the directory gave up the search.
 pub fn locks_may_be_missing(limit: Option<&str>) -> String {
     let too_many =
         "the directory has too many current and past lockouts to return in one search. Look up a user by name";
@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_agree_with_known_ones() {
+    fn dates_are_formatted_correctly_for_known_timestamps() {
         let known = [
             (0, "1970-01-01T00:00:00Z"),
             (951_782_400, "2000-02-29T00:00:00Z"),

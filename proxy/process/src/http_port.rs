@@ -10,7 +10,7 @@ const BACKLOG: i32 = 4_096;
 
 #[derive(Debug, thiserror::Error)]
 pub enum AdminError {
-    /// `field` is the one in the configuration that has the address.
+    /// `field` is the configuration option that sets the address.
     #[error("{field}: cannot listen on {address}: {source}; {}", remedy(source))]
     Listen { field: &'static str, address: SocketAddr, source: std::io::Error },
 }

@@ -1,5 +1,5 @@
-//! Gives the lines on stderr a priority for systemd's journal, which takes all others for information. Without it,
-//! `journalctl -p warning` would show nothing.
+//! Gives the lines on stderr a priority for systemd's journal, which treats lines without one as informational. Without
+//! it, `journalctl -p warning` would show nothing.
 
 use std::io;
 
@@ -25,7 +25,7 @@ pub(crate) fn prefix(level: Level) -> &'static str {
     }
 }
 
-/// Prepares the message with which a program fails for stderr.
+/// Formats a program's fatal error message for stderr.
 pub fn as_error(text: &str) -> String {
     let prefix = if is_stderr() { prefix(Level::ERROR) } else { "" };
     text.split_inclusive('\n').flat_map(|line| [prefix, line]).collect()

@@ -1,4 +1,5 @@
-//! What the proxy and the operator do alike as processes: they read their environment, write a log, and listen on ports.
+//! Process infrastructure shared by the proxy and the operator: reading the environment, logging, and listening on
+//! ports.
 
 pub mod core_dumps;
 pub mod dual_stack;

@@ -184,7 +184,7 @@ impl<W: Write> Write for OneLineWriter<W> {
             };
             self.writer.write_all([self.prefix, &line].concat().as_bytes())?;
         } else {
-            // In one write, or the lines of two threads could mix.
+            // Use a single write, or the lines of two threads could interleave.
             self.writer.write_all(&[self.prefix.as_bytes(), event].concat())?;
         }
         Ok(event.len())
@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn on_a_terminal_colours_stay_and_other_sequences_go() {
+    fn on_a_terminal_color_codes_are_kept_and_other_escape_sequences_are_not() {
         let event = "\u{1b}[32m INFO\u{1b}[0m x\u{1b}]0;title\u{7}\u{1b}[2J";
         let kept = "\u{1b}[32m INFO\u{1b}[0m x\\u{1b}]0;title\\u{7}\\u{1b}[2J\n";
         assert_eq!(escaped_line(event, true), kept);
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn json_events_are_objects_with_their_fields_on_top() {
+    fn json_events_are_objects_with_their_fields_at_the_top_level() {
         let lines = log(LogFormat::Json, LogLevel::Info, |_| {
             let name = "~1a2b3c4d";
             tracing::warn!(name = %name, code = 49, "refused");

@@ -6,7 +6,7 @@ use crate::codec::element::{self, Element};
 
 const MAX_FILTER_BYTES: usize = 1024;
 const MASKED: &str = "<masked>";
-/// Stands for a part that is no filter. Its bytes are not shown, because they could be anything.
+/// The placeholder for a part that is not a valid filter. Its bytes are not shown, because they could be anything.
 const UNREADABLE: &str = "?";
 
 // The choices of a filter, and their parts (RFC 4511 section 4.5.1).
@@ -126,8 +126,8 @@ fn write_extensible(text: &mut Text, filter: Element<'_>) {
     }
 }
 
-/// Also masks the value behind anything but a plain name. `userPassword ` with a space and `OID.2.5.4.35` come with a
-/// real password, whether or not the directory understands them.
+/// Also masks the value of any attribute description that is not a plain name. `userPassword ` with a space and
+/// `OID.2.5.4.35` come with a real password, whether or not the directory understands them.
 fn is_masked(attribute: &[u8]) -> bool {
     let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b';');
     may_be_secret(attribute) || !attribute.iter().all(is_plain)
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn every_choice_is_written_as_in_rfc_4515() {
+    fn every_filter_type_is_written_as_in_rfc_4515() {
         let filter = tagged(AND, &[&string(PRESENT, "mail"), &every_comparison("cn", "a")]);
         assert_eq!(shown(&filter), "(&(mail=*)(|(cn=a)(cn>=a)(cn<=a)(cn~=a)(cn=a*a*a)(!(cn:dn:2.5.13.5:=a))))");
         let middle = tagged(SUBSTRINGS, &[&string(4, "cn"), &tagged(element::SEQUENCE, &[&string(0x81, "a")])]);
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_is_masked_in_every_choice_and_under_every_name() {
+    fn a_secret_is_masked_in_every_filter_type_and_under_every_attribute_name() {
         for name in ["userPassword", "UNICODEPWD;binary", "2.5.4.35", "OID.2.5.4.35", "userPassword ", ""] {
             let text = shown(&every_comparison(name, "hunter2"));
             assert!(!text.contains("hunter2") && text.matches(MASKED).count() == 6, "{text}");
@@ -205,7 +205,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_make_one_line(tag in 0xA0..=0xA9_u8, one in any::<Vec<u8>>(), other in any::<Vec<u8>>()) {
+        fn any_input_bytes_produce_a_single_line(tag in 0xA0..=0xA9_u8, one in any::<Vec<u8>>(), other in any::<Vec<u8>>()) {
             let text = shown(&tagged(tag, &[&tagged(4, &[&one]), &other]));
             assert!(!text.chars().any(bindproxy_terminal::needs_escaping), "{text}");
         }

@@ -15,8 +15,8 @@ pub struct Recorder {
     clock: Clock,
 }
 
-/// An operation that is logged when this is dropped: as cut off, unless it was told another ending. So no path through a
-/// session can leave an operation out, or log it twice.
+/// An operation that is logged when this value is dropped. It is logged as cut off unless another ending was set. So no
+/// code path in a session can omit an operation, or log it twice.
 #[must_use]
 pub struct Pending {
     recorder: Rc<Recorder>,

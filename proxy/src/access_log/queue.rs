@@ -9,9 +9,10 @@ use tokio::sync::Notify;
 use super::record::{AccessRecord, Request};
 use crate::metrics::{AuditResult, Metrics};
 
-/// The memory of all records, until they are written. It lasts about three seconds at 10,000 searches a second.
+/// The memory limit for all records that are not yet written. It holds about three seconds of records at 10,000
+/// searches a second.
 const MAX_BYTES: usize = 20 * 1024 * 1024;
-/// Searches leave a part of it free, so that a flood of them cannot hide a login or a write.
+/// A lower limit for searches, so that a flood of them cannot keep a login or a write out of the log.
 const MAX_BYTES_FOR_SEARCHES: usize = 16 * 1024 * 1024;
 
 pub struct Queues {

@@ -1,4 +1,4 @@
-//! What the access log knows about one operation, before it has the form of a schema.
+//! What the access log knows about one operation, before it is formatted in an output schema.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -32,7 +32,8 @@ pub struct Connection {
     pub address: Option<IpAddr>,
     pub port: Option<u16>,
     pub listener: Arc<str>,
-    /// When the operation began. `None` for a unix socket, which has neither TLS nor a network to listen on.
+    /// Whether the connection had TLS when the operation began. `None` for a unix socket, which has neither TLS nor a
+    /// network to eavesdrop on.
     pub has_tls: Option<bool>,
 }
 
@@ -101,7 +102,7 @@ pub enum Ending {
     /// The directory has answered one step of a SASL or NTLM login, and waits for the next.
     LoginContinues(Option<u32>),
     SearchCache(Option<u32>),
-    /// The proxy has passed on the directory's answer to an equal bind that was on its way.
+    /// The proxy has passed on the directory's answer to an identical bind that was in flight.
     EqualBind(u32),
     /// The proxy has answered with an error of its own.
     Refused(u32),
@@ -122,8 +123,9 @@ impl Ending {
 }
 
 impl AccessRecord {
-    /// Returns whether it is a simple bind with result 49. `audit` sums those up for each device, so that a phone with an
-    /// old password cannot flood the log. The bind of a stopped source is in no such sum, and may have had the right password.
+    /// Returns whether this is a simple bind with result 49. `audit` aggregates those for each device, so that a phone
+    /// with an old password cannot flood the log. A bind from a blocked source is not aggregated, and may have had the
+    /// correct password.
     pub(super) fn is_failed_simple_bind(&self) -> bool {
         matches!(self.request, Request::Bind { .. })
             && matches!(self.identity, Identity::Anonymous | Identity::Named(_))

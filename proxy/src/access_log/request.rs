@@ -15,7 +15,7 @@ use crate::codec::{extended, modify, oid, op};
 use crate::config::AuditOperation;
 
 const MAX_DN_BYTES: usize = 512;
-/// For the name of an attribute or of a SASL mechanism.
+/// The length limit for the name of an attribute or of a SASL mechanism.
 const MAX_NAME_BYTES: usize = 64;
 const MAX_ATTRIBUTES: usize = 64;
 
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn the_old_password_tells_a_change_from_a_reset_only_if_the_names_cannot() {
+    fn the_old_password_distinguishes_a_change_from_a_reset_only_if_the_names_do_not() {
         let (replace, exchange) = (&[(2, "unicodePwd")][..], &[(1, "unicodePwd"), (0, "unicodePwd")][..]);
         for (by, changes, kind) in [
             (named(b"UID=Alice, dc=corp"), replace, WriteKind::PasswordChange),
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn values_in_the_place_of_a_name_are_not_shown() {
+    fn attribute_values_sent_in_place_of_a_name_are_not_logged() {
         let nameless =
             tagged(element::SEQUENCE, &[&tagged(element::SEQUENCE, &[&tagged(element::SET, &[&text("s")])])]);
         let expected = Request::Write { kind: WriteKind::Add, entry: None, attributes: Vec::new() };

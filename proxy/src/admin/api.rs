@@ -39,9 +39,9 @@ pub trait AdminApi: Send + Sync {
     /// Explains why somebody cannot log in. `who` is a login, a mail address, a part of a name, a bind name, or a short
     /// hash from the log (`~1a2b3c4d`).
     fn explain(&self, who: String) -> Awaited<'_, Result<Explanation, Unresolved>>;
-    /// Returns the passwords that have failed for many accounts, and the accounts that have one.
+    /// Returns the passwords that have failed for many accounts, and the accounts that use one.
     fn sprays(&self) -> Awaited<'_, SprayReport>;
-    /// Returns the accounts that the directories have locked, and those that are stopped.
+    /// Returns the accounts that the directories have locked, and those that are blocked.
     fn locked(&self) -> Awaited<'_, LockedAccounts>;
     /// Forgets failed binds, here and at the other members. A name may be written as for [`Self::explain`], but not
     /// in part.
@@ -49,7 +49,7 @@ pub trait AdminApi: Send + Sync {
     /// Makes every member forward every bind for `length`, or ends that if it is zero. The members in `expected` must
     /// answer too.
     fn bypass(&self, length: Duration, expected: Vec<String>, by: Requester) -> Awaited<'_, ChangeReport>;
-    /// Makes every member stop expecting the one with this name, or expect it again.
+    /// Makes every member stop expecting the member with this name, or expect it again.
     fn remove_member(&self, name: String, is_removed: bool) -> Awaited<'_, Result<ChangeReport, RemovalError>>;
     /// Tells the other members that a token of the status page is spent. Returns true if all have confirmed it.
     fn share_spent(&self, _token: Token) -> Awaited<'_, bool> {
@@ -57,7 +57,7 @@ pub trait AdminApi: Send + Sync {
     }
     /// Connects to each upstream and relay target.
     fn check(&self) -> Awaited<'_, CheckReport>;
-    /// Returns the counts of the last `days` days, today included, and the devices to work through.
+    /// Returns the counts of the last `days` days, today included, and the devices to fix.
     fn report(&self, days: u32) -> Awaited<'_, Report>;
     /// Returns the active rules of the search cache.
     fn search_rules(&self) -> Vec<SearchRule> {
@@ -68,6 +68,6 @@ pub trait AdminApi: Send + Sync {
 }
 
 pub trait Reload: Send + Sync {
-    /// Reads the configuration files now, and returns the verdict.
+    /// Reloads the configuration files now, and returns the result.
     fn on_request(self: Arc<Self>, request: ReloadRequest) -> Awaited<'static, ReloadReport>;
 }

@@ -44,7 +44,7 @@ const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// A connection older than this is closed after its current request.
 const MAX_CONNECTION_AGE: Duration = Duration::from_secs(300);
-/// Time limit for that last request.
+/// Time limit for the last request on a connection that has reached its maximum age.
 const LAST_REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Limit for the head of a request. Leaves room for a long name in the query.
 const MAX_HEAD_BYTES: usize = 32 * 1024;
@@ -147,7 +147,7 @@ struct Connections {
     tasks: JoinSet<()>,
     /// Oldest first.
     by_age: VecDeque<(AbortHandle, Arc<LastUse>)>,
-    /// From this number on, idle connections are closed.
+    /// The number of connections from which idle ones are closed.
     eviction_threshold: usize,
 }
 

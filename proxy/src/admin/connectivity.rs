@@ -90,7 +90,7 @@ pub async fn check_connectivity(
     CheckReport { findings }
 }
 
-/// Returns a warning for each address that the health checks have found sick, or would if clients used a suffix.
+/// Returns a warning for each address that the health checks have found degraded, or would if clients used a suffix.
 pub fn sick_servers(targets: &Targets) -> Vec<CheckFinding> {
     const SKIPPED: &str = "the proxy skips it while another server is healthy";
     let mut findings = Vec::new();
@@ -165,7 +165,7 @@ async fn check_server(
 ) -> Vec<CheckFinding> {
     let limit = targets.policy.connect_timeout_seconds.duration().min(longest);
     let place = format!("{} ({})", target.upstream, target.endpoint);
-    // Permits of their own, so that the check neither waits for the clients' connections nor counts towards their
+    // The check has separate permits, so that it neither waits for the clients' connections nor counts towards their
     // limit.
     let permits = Permits::new(u32::MAX);
     let root = match check::read_root(dialer, target, &targets.check_mark, limit).await {
@@ -213,7 +213,7 @@ async fn check_server(
                     result: match (&access.message, access.is_readable()) {
                         (None, _) => CheckResult::Good,
                         (Some(_), true) => CheckResult::Warning,
-                        // A new directory has no other account than its sample.
+                        // Only a warning, because a new directory has no account other than its disabled sample.
                         (Some(_), false) if surveyed.readable == Err(Unreadable::OnlyDisabled) => CheckResult::Warning,
                         (Some(_), false) => CheckResult::Failed,
                     },
@@ -265,7 +265,7 @@ async fn check_server(
     findings
 }
 
-/// A distant date is only mentioned, because some sites replace the password every year as a routine.
+/// A distant expiry date is mentioned without a warning, because some sites routinely replace the password every year.
 fn expiring_service_account(directory: &Directory, server: &str, clock: Clock) -> Option<CheckFinding> {
     const WARNING_DAYS: u32 = 180;
     let is_near = own_expiry::warning(directory, WARNING_DAYS, clock).is_some();
@@ -330,7 +330,7 @@ async fn hidden_system_accounts(
     Some(CheckFinding::warning(format!("system accounts of {}", target.name), &message))
 }
 
-/// Says what the soft lockout sends under the strictest policy, and how many guesses that allows.
+/// Reports how many failures soft lockout forwards under the strictest policy, and how many guesses that allows.
 fn soft_lockout_findings(
     settings: &SoftLockout,
     directory: &Directory,
@@ -366,7 +366,7 @@ fn soft_lockout_findings(
         Ok(message) => finding("guesses", CheckResult::Good, message),
         Err(message) => finding("guesses", CheckResult::Warning, message),
     });
-    // Permanent lockouts are OpenLDAP's default, so this is no warning, not even in shadow mode.
+    // Permanent lockouts are OpenLDAP's default, so this is not a warning, not even in shadow mode.
     if let Some(message) = directory.policy().and_then(|policy| guesses::long_block(&policy, settings)) {
         findings.push(CheckFinding { result: CheckResult::Good, ..finding("blocks", CheckResult::Good, message) });
     }

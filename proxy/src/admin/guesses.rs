@@ -1,4 +1,4 @@
-//! Tells in `check --connect` how many guesses one account allows, with soft lockout and without it, and how long a
+//! Reports in `check --connect` how many guesses one account allows, with soft lockout and without it, and how long a
 //! block lasts.
 
 use std::time::Duration;
@@ -14,7 +14,7 @@ const LONG_BLOCK: Duration = Duration::from_secs(2 * HOUR);
 /// `lockout` is the strictest policy of the directory, if one is known.
 ///
 /// # Errors
-/// The warning, if the proxy sets no limit.
+/// A warning, if the proxy sets no guess limit.
 pub(super) fn allowed(lockout: Option<Lockout>, settings: &SoftLockout) -> Result<String, String> {
     let policy = match lockout {
         Some(Lockout::After(policy)) => policy,
@@ -67,7 +67,7 @@ fn at_directory(policy: &LockoutPolicy) -> String {
     }
 }
 
-/// Writes a rate by the hour, unless rounding would leave little of it.
+/// Formats a daily rate as an hourly rate, unless rounding would distort it too much.
 fn in_words(in_a_day: u64) -> String {
     if in_a_day < 3 * 24 {
         format!("{in_a_day} a day")
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn both_numbers_are_given_and_no_limit_is_a_warning() {
+    fn guesses_are_reported_with_and_without_the_proxy_and_a_missing_limit_is_a_warning() {
         let after_five = |window: Option<u64>, lock_time: Option<u64>| {
             let window = window.map(Duration::from_secs);
             Some(Lockout::After(LockoutPolicy { max_failures: 5, window, lockout: lock_time.map(Duration::from_secs) }))

@@ -8,7 +8,7 @@ use bindproxy_process::environment;
 
 /// The kernel may skip a line of its table if other sockets are closed while it is read.
 const ATTEMPTS: usize = 3;
-/// How a user appears that the reader's user namespace does not map.
+/// The user ID that appears for a user who is not mapped in this process's user namespace.
 const OVERFLOW_USER: u32 = 65_534;
 
 /// Returns true if the client at `peer` is root or the proxy's own user.
@@ -19,7 +19,7 @@ pub(crate) async fn is_root_or_own_user(peer: SocketAddr, local: SocketAddr) -> 
         let own = rustix::process::geteuid().as_raw();
         owner.is_some_and(|user| user == 0 || user == own || (user == OVERFLOW_USER && is_pod_with_own_users()))
     };
-    // Other systems run only the demo.
+    // On other operating systems, only the demo runs, so the check is skipped.
     !cfg!(target_os = "linux") || tokio::task::spawn_blocking(is_trusted).await.unwrap_or(false)
 }
 
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_connection_has_an_owner_only_while_its_client_holds_it() {
+    fn a_connections_user_is_known_only_while_the_client_keeps_it_open() {
         for (listening, dialed) in [("127.0.0.1", "127.0.0.1"), ("::1", "::1"), ("127.0.0.1", "::ffff:127.0.0.1")] {
             let listener = TcpListener::bind((listening, 0)).unwrap();
             let local = listener.local_addr().unwrap();

@@ -13,13 +13,15 @@ use crate::upstream::server::Target;
 use crate::upstream::server::answer_fault::AnswerFault;
 use crate::upstream::targets::Targets;
 
-/// The most bases below which a test bind is tried. It matters only at a server that refuses all of them.
+/// The maximum number of base DNs below which a test bind is tried. It matters only for a server that rejects all of
+/// them.
 const MAX_BASES: usize = 4;
 
 /// The base for a server that hides its suffixes. slapd answers 49 for a name outside all of its databases, even if
-/// `security` forbids every login on this connection. It has this database in any case, and applies its global rules there.
+/// `security` forbids every login on this connection. slapd always has this database, and applies its global rules
+/// there.
 const BASE_OF_EVERY_SLAPD: &str = "cn=config";
-/// With result 53, from slapd with `disallow bind_simple`.
+/// The text that slapd sends with result 53 when it has `disallow bind_simple`.
 const NO_SIMPLE_BINDS_TEXT: &[u8] = b"unwilling to perform simple authentication";
 const NO_SIMPLE_BINDS: &str = "logins fail with result 53, because the directory does not accept simple binds; enable \
     them (OpenLDAP: remove disallow bind_simple)";
@@ -45,7 +47,7 @@ impl Logins {
         Self { rules: VerdictRules::new(&config.cache.verdicts), bases }
     }
 
-    /// Returns the problems that the answers to clients' binds have shown, each with its remedy.
+    /// Returns the problems that the answers to clients' binds have shown, each with its fix.
     pub(super) fn seen(&self, targets: &Targets, target: &Target, now: ProcessTick) -> Vec<String> {
         let mut faults = target.answers.faults(|verdict| self.rules.has_rule_for(verdict), now);
         if !targets.adds_password_policy(target) {

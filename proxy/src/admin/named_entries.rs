@@ -46,7 +46,7 @@ impl NamedEntries {
         self.bases.is_empty() && self.people.is_none() && self.filters.is_empty()
     }
 
-    /// Returns the fields whose entries the directory does not show, each with the problem and its remedy.
+    /// Returns the fields whose entries the directory does not show, each with the problem and its fix.
     pub(super) async fn missing(
         &self,
         reader: &Reader,

@@ -14,7 +14,7 @@ use crate::upstream::unpooled_reads;
 
 pub(crate) struct OmittedSuffix {
     pub(crate) dn: String,
-    /// False if it is empty, or its accounts are hidden.
+    /// False if the naming context is empty, or its accounts are hidden.
     pub(crate) shows_accounts: bool,
 }
 
@@ -50,7 +50,7 @@ impl OmittedSuffix {
                  list all suffixes in directory.baseDNs"
             )
         };
-        // An administrator who has listed the base DNs may have omitted it on purpose.
+        // An administrator who has listed the base DNs may have omitted this naming context on purpose.
         let is_oversight = *shows_accounts && !directory.has_configured_bases;
         CheckFinding {
             result: if is_oversight { CheckResult::Warning } else { CheckResult::Good },

@@ -1,5 +1,5 @@
-//! Tells of the certificates that the proxy presents. An expired one is only a warning, because some clients do not
-//! verify it.
+//! Reports on the certificates that the proxy presents. An expired certificate is only a warning, because some clients
+//! do not verify it.
 
 use bindproxy_help_desk::api::{CheckFinding, CheckResult};
 use bindproxy_help_desk::words::rfc3339;
@@ -14,7 +14,7 @@ pub(super) fn expired(settings: &Settings, clock: Clock) -> Vec<String> {
     warnings.filter_map(|finding| finding.message).collect()
 }
 
-/// No probe knows under which name the clients connect, so the administrator gets the names to compare.
+/// No probe can know which host name the clients use, so list the certificate's names for the administrator to compare.
 pub(super) fn findings(settings: &Settings, clock: Clock) -> Vec<CheckFinding> {
     let mut findings = Vec::new();
     let now = clock.unix_seconds();

@@ -37,7 +37,7 @@ mod tests {
     use super::{parameter, percent_decoded};
 
     #[test]
-    fn percent_encoding_is_undone_or_refused() {
+    fn valid_percent_encoding_is_decoded_and_invalid_encoding_is_rejected() {
         assert_eq!(percent_decoded("cn%3Da%2Cdc=x+y%C3%A5").as_deref(), Some("cn=a,dc=x yå"));
         for wrong in ["%", "%4", "%zz", "%+4", "%ff"] {
             assert_eq!(percent_decoded(wrong), None, "{wrong}");

@@ -24,7 +24,7 @@ pub struct SearchQuery {
     identity: String,
 }
 
-/// Encodes the search as a client would, and shows it to the rules. The error is for people.
+/// Encodes the search as a client would, and evaluates the rules against it. The error is a human-readable message.
 pub fn explain(query: SearchQuery, rules: &[SearchRule]) -> Result<SearchExplanation, String> {
     let SearchQuery { base, filter, attributes, identity } = query;
     let filter = Filter::parse(&filter).map_err(|error| format!("filter: {error}"))?;

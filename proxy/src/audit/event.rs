@@ -1,4 +1,4 @@
-//! An event, before it has the form of a schema.
+//! An audit event, before it is formatted in an output schema.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use crate::admin::answers::{BypassCommand, Flush};
 use crate::config::{Application, Config, Source};
 use crate::gate::NewStop;
 
-/// Times without a clock are since 1970.
+/// Times that do not belong to a specific clock are measured since 1970.
 #[derive(Clone, Debug)]
 pub enum Event {
-    /// `tick` was at `now`.
+    /// `tick` is the clock reading that corresponds to `now`.
     Attempts {
         attempted: Attempted,
         now: Duration,
@@ -26,7 +26,7 @@ pub enum Event {
         news: SprayEvent,
         at: Duration,
     },
-    /// The stop lasts from `at`, when it first refused a bind, to `until`.
+    /// The block lasts from `at`, when it first rejected a bind, to `until`.
     Stopped {
         news: NewStop,
         at: Duration,
@@ -111,7 +111,7 @@ pub(super) const SPRAY_HIT: &str = "a sprayed password was correct for this acco
 
 pub(super) const SOURCE_STOPPED: &str = "source-stopped";
 
-/// Returns whether a stop holds for all sources, and the message that says so.
+/// Returns whether a block applies to all sources, and the message that says so.
 pub(super) fn extent(news: &NewStop) -> (bool, &'static str) {
     match news.stop.sources {
         StoppedSources::All => (true, "after too many guesses, every password for this account is rejected"),
@@ -121,7 +121,7 @@ pub(super) fn extent(news: &NewStop) -> (bool, &'static str) {
     }
 }
 
-/// Failed binds, as both schemas show them.
+/// Failed binds, as both output schemas (ECS and OCSF) show them.
 pub(super) struct Shown {
     /// Milliseconds since 1970.
     pub(super) start: u64,
@@ -131,7 +131,7 @@ pub(super) struct Shown {
     pub(super) address: Option<String>,
     pub(super) source_name: Option<String>,
     pub(super) message: &'static str,
-    /// `upstream` if all of them reached the directory. Those that were held back count as `cache_rejected`.
+    /// `upstream` if all of the binds reached the directory. Throttled binds count as `cache_rejected`.
     pub(super) decision: &'static str,
 }
 

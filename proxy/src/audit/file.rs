@@ -6,14 +6,14 @@ use std::os::fd::AsFd as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 
-/// Linux does not mix a write of up to this size with others to the same pipe, such as the log's after `2>&1`.
+/// Linux does not interleave a write of up to this size with others to the same pipe, such as the log's after `2>&1`.
 const PIPE_BUF: usize = 4096;
 
 pub(super) struct Appender {
     /// `None` for the standard output.
     pub(super) path: Option<PathBuf>,
-    /// A pipe stays open, because its reader would take the close for the end. A regular file is opened each time, so
-    /// that it can be moved away.
+    /// A pipe stays open, because its reader would treat a close as the end of the stream. A regular file is opened
+    /// each time, so that it can be moved away.
     pipe: Option<File>,
 }
 
@@ -44,7 +44,7 @@ impl Appender {
             };
             let torn = text[..at].iter().rev().take_while(|&&byte| byte != b'\n').count();
             if is_regular && torn > 0 {
-                // The error of the write is the one to report.
+                // Ignore errors here: the write error is the one to report.
                 let _ = take_back(&mut file, torn as u64);
             }
             return Err(AppendError {
@@ -75,10 +75,11 @@ fn first_lines(text: &[u8]) -> &[u8] {
     end.map_or(text, |end| &text[..=end])
 }
 
-/// Removes the part of a line that a full disk has taken. It would spoil the next event, and stop `jq` at that place.
+/// Removes a partial line that was written before the disk became full. It would corrupt the next event, and `jq` would
+/// stop there.
 fn take_back(file: &mut File, bytes: u64) -> io::Result<()> {
     let end = file.stream_position()?;
-    // Otherwise another process has appended to the file since.
+    // If the length differs, another process has appended to the file since, so it must not be truncated.
     if file.metadata()?.len() == end {
         file.set_len(end.saturating_sub(bytes))?;
         file.seek(io::SeekFrom::End(0))?;

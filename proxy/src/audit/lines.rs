@@ -11,7 +11,7 @@ pub(super) struct Lines {
 
 impl Lines {
     pub(super) fn push(&mut self, event: &Value) {
-        // Cannot fail: a vector takes everything.
+        // Writing to a vector cannot fail.
         self.push_with(|line| drop(serde_json::to_writer(line, event)));
     }
 

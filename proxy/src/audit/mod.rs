@@ -1,5 +1,6 @@
-//! Writes events for the security team: who sends wrong passwords, who is locked out or stopped, who has a sprayed password, and who
-//! made the proxies forget failures. The same output takes the access log, whose records come from `access_log/`.
+//! Writes events for the security team: who sends wrong passwords, who is locked out or blocked, who has a sprayed
+//! password, and who flushed cached failures. The same output takes the access log, whose records come from
+//! `access_log/`.
 //!
 //! Nothing here delays a login. The failures are read once a second from the table of devices that `offenders` shows,
 //! so the number of lines depends on the number of devices and not on that of binds.
@@ -38,7 +39,7 @@ use crate::worker::settings::Settings;
 const READ_EVERY: Duration = Duration::from_secs(1);
 /// Readings between searches for locked accounts.
 const LOCKS_EVERY: u32 = 60;
-/// The most devices of which one reading reports. The others wait for the next.
+/// The maximum number of devices that one reading reports. The rest wait for the next reading.
 const MAX_DEVICES: usize = 5_000;
 
 pub struct Auditor {
@@ -87,7 +88,7 @@ impl Auditor {
         }
     }
 
-    /// Returns the failed binds that are due for a report. All of them are at the end of the process.
+    /// Returns the failed binds that are due to be reported. When the process exits, all of them are due.
     fn attempts(&self, audit: &Audit, is_last: bool) -> Vec<Event> {
         let (interval, limit) =
             if is_last { (Duration::ZERO, usize::MAX) } else { (audit.interval_seconds.duration(), MAX_DEVICES) };

@@ -25,7 +25,7 @@ const LIMIT: Duration = Duration::from_secs(5);
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(4);
 /// A write that hangs checks at this interval whether a reload has replaced its output.
 const RECHECK: Duration = Duration::from_secs(1);
-/// A full disk or a dead syslog server is logged once in this time.
+/// A full disk or a dead syslog server is logged at most once per this interval.
 pub(super) const COMPLAIN_EVERY: Duration = Duration::from_secs(60);
 /// Facility 10 (authpriv), severity 5 (notice): RFC 5424 section 6.2.1.
 const PRIORITY: u8 = 10 * 8 + 5;

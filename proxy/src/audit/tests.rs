@@ -88,7 +88,8 @@ fn lines(of: impl Fn(&Event, &Reporter<'_>) -> Value) -> Vec<Value> {
     events().iter().map(|event| of(event, &reporter)).collect()
 }
 
-/// A field that the schema does not know, or that has another type there, does not survive the way through its type.
+/// Round-trips an event through the schema's type. A field that the schema does not know, or that has another type
+/// there, does not survive.
 pub(super) fn through<Event: DeserializeOwned + Serialize>(line: &Value) -> Value {
     serde_json::from_value::<Event>(line.clone()).and_then(serde_json::to_value).expect("the types of the schema")
 }
@@ -154,7 +155,7 @@ fn every_kind_of_event_is_tested() {
 }
 
 #[test]
-fn ocsf_knows_every_field() {
+fn events_have_only_valid_ocsf_fields() {
     let lines = lines(ocsf::line);
     for line in &lines {
         let known = match line["class_uid"].as_u64() {
@@ -183,7 +184,7 @@ pub(super) fn fields(place: &str, value: &Value, found: &mut BTreeSet<String>) {
 }
 
 #[test]
-fn ecs_knows_every_field() {
+fn events_have_only_valid_ecs_fields() {
     let known = [
         schema::base::TIMESTAMP,
         schema::base::MESSAGE,
@@ -214,7 +215,7 @@ fn ecs_knows_every_field() {
 }
 
 #[test]
-fn a_comma_in_a_dn_stays_in_the_user() {
+fn an_escaped_comma_in_a_dn_stays_part_of_the_user_name() {
     let flush = Flush { name: Some("CN=Weber\\, Jonas,OU=Staff,DC=corp".to_owned()), by: requester(None) };
     let (event, reporter) =
         (Event::Flushed { flush, at: NOW }, Reporter { node: "a", cluster: None, sources: &[], applications: &[] });

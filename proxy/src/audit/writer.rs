@@ -1,8 +1,8 @@
 //! The thread that writes all events to the output.
 //!
-//! Nothing waits for it. While the output is slow, events stay in their queues, and those that find no room are dropped.
-//! The events about failed binds, locks and flushes have a queue of their own and are written first, so the access log
-//! never displaces them.
+//! No other thread waits for the writer. While the output is slow, events stay in their queues, and those that find no
+//! room are dropped. The events about failed binds, locks and flushes have a queue of their own and are written first,
+//! so the access log never displaces them.
 
 use std::io;
 use std::sync::Arc;
@@ -22,16 +22,16 @@ use crate::net::event_loop;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
-/// After the first record, the writer lets others arrive for this long, so that one write takes many.
+/// After the first record, the writer lets others arrive for this long, so that one write covers many records.
 const GATHER: Duration = Duration::from_millis(25);
 /// The pause after a failed write, so that a syslog server which is down is not dialled for every event.
 const PAUSE_AFTER_ERROR: Duration = Duration::from_secs(1);
 /// The access log is written in pieces of about this size.
 const PIECE_BYTES: usize = 256 * 1024;
-/// Limit of the other events that wait. One reading of 5,000 devices takes about half of it.
+/// The size limit for queued events other than the access log. One reading of 5,000 devices takes about half of it.
 const MAX_URGENT_BYTES: usize = 8 * 1024 * 1024;
 
-/// Reaches the thread. That is never joined, because it may hang on a pipe that is not read.
+/// A handle to the writer thread. The thread is never joined, because it may hang on a pipe that is not read.
 pub(super) struct WriterHandle {
     shared: Arc<Shared>,
     urgent: Arc<Urgent>,
@@ -39,7 +39,7 @@ pub(super) struct WriterHandle {
     finished: oneshot::Receiver<()>,
 }
 
-/// The events that are not of the access log.
+/// The queued events that do not belong to the access log.
 #[derive(Default)]
 struct Urgent {
     lines: Mutex<Lines>,
@@ -52,7 +52,7 @@ struct Writer {
     node: String,
     urgent: Arc<Urgent>,
     output: Output,
-    /// Stays when a reload removes `audit`, for the operations that began before.
+    /// Kept when a reload removes `audit`, for the operations that began before the reload.
     destination: Option<Destination>,
 }
 

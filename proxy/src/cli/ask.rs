@@ -103,10 +103,10 @@ pub(super) fn find_proxy(change: Option<&str>, options: &AdminArgs) -> anyhow::R
     Ok(Some(RunningProxy { admin, token }))
 }
 
-/// The reason why no proxy is asked.
+/// The reason why the proxy's address could not be determined.
 enum NoAddress {
     Problems(config::Problems),
-    /// With the message.
+    /// The configuration does not show which proxy is meant. Holds the error message.
     Unclear(String),
 }
 
@@ -229,7 +229,7 @@ impl Admin {
         Ok(TcpStream::connect(addresses.as_slice()).await?)
     }
 
-    /// Adds the address to an error and, if an option corrects it, its name.
+    /// Adds the address to an error, and the name of the option that corrects it, if there is one.
     fn explained(&self, error: AskError) -> anyhow::Error {
         let remedy = match &error {
             AskError::NotBindproxy => ": specify the address of its admin port with --admin",

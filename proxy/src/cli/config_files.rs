@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn the_standard_places_go_from_the_system_to_the_working_directory() {
+    fn the_standard_locations_are_ordered_from_the_system_to_the_working_directory() {
         let [system, user] = ["/etc/bindproxy/bindproxy.yaml", "/home/a/.config/bindproxy/bindproxy.yaml"];
         for (present, expected) in [
             (vec![system, user, LOCAL_FILE], vec![system, user, LOCAL_FILE]),

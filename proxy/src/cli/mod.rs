@@ -385,7 +385,7 @@ pub fn check(
     let CheckArgs { files: _, connect, show, ref member } = *arguments;
     match config::load_with(files, &member.into()) {
         Ok(loaded) => {
-            // With `--connect`, it is among the findings.
+            // With `--connect`, an unwritable audit file is reported among the findings instead.
             let audit_file = if connect { None } else { config::unwritable_audit_file(&loaded.config) };
             for warning in loaded.warnings.iter().chain(&audit_file) {
                 writeln!(err, "warning: {warning}")?;

@@ -37,7 +37,7 @@ pub(super) fn read_trusted(path: &Path) -> Result<io::Result<Vec<u8>>, Distrust>
     if fs::symlink_metadata(path).ok().map(version) == before { Ok(contents) } else { Err(Distrust::Replaced) }
 }
 
-/// Returns why a file cannot be trusted. Of a symbolic link, both the link and its target count.
+/// Returns why a file cannot be trusted. For a symbolic link, both the link and its target count.
 pub(super) fn distrust_of(path: &Path) -> Option<Distrust> {
     let sudo_caller = environment::value("SUDO_UID").and_then(|id| id.to_str()?.parse().ok());
     let trusted = [ROOT, rustix::process::geteuid().as_raw(), sudo_caller.unwrap_or(ROOT)];

@@ -50,7 +50,7 @@ pub(super) fn by_admin_port(proxy: &RunningProxy, force: bool, form: Form) -> an
         bindproxy_client::reload(stream, host, token, force, form).await
     };
     let mut answer = proxy.exchange(send)?;
-    // The token itself may be what has changed, and the proxy has yet to notice that.
+    // The reload may be for a new token that the proxy has not noticed yet.
     if let Err(AskError::NoToken(_)) = answer {
         std::thread::sleep(WAIT_FOR_NEW_TOKEN);
         answer = proxy.exchange(send)?;

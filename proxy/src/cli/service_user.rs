@@ -12,7 +12,8 @@ const SERVICE_FILE: &str = "/etc/bindproxy/bindproxy.yaml";
 const SERVICE_USER: &str = "bindproxy";
 const DROP_IN_FOLDER: &str = "/etc/systemd/system/bindproxy.service.d";
 
-/// Returns a message for each file that the service cannot read, if `files` are its configuration and root asks.
+/// Returns a message for each file that the service cannot read, if `files` are its configuration and the command runs
+/// as root.
 pub(super) fn unreadable(files: &[PathBuf], named: Vec<PathBuf>) -> Vec<String> {
     let is_of_service =
         files.iter().any(|file| std::path::absolute(file).is_ok_and(|it| it == Path::new(SERVICE_FILE)));
@@ -81,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_service_has_its_primary_group_and_those_that_list_it() {
+    fn the_service_user_has_its_primary_group_and_the_groups_that_list_it() {
         let users = "root:x:0:0::/root:/bin/sh\n\nbindproxy:x:998:997::/:/usr/sbin/nologin\n";
         let groups = "bindproxy:x:997:\nssl-cert:x:110:postgres,bindproxy\nother:x:5:bindproxy2\nbroken\n";
         assert_eq!(Identity::find(users, groups), Some(Identity { user: 998, groups: vec![997, 110] }));

@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn cluster_time_can_be_set_forwards_and_backwards_and_runs_on() {
+    fn cluster_time_can_be_set_forwards_and_backwards_and_keeps_running() {
         let clock = Clock::start();
         let cluster = ClusterClock::seeded(clock);
         assert!(cluster.now().0 > clock.now().0, "the seed counts from 2026");

@@ -22,23 +22,23 @@ use crate::config::Coordination;
 use crate::metrics::ClusterMetrics;
 use crate::tls::PeerTls;
 
-/// The most [`Input::Learned`]s that may be queued. The cluster's thread takes a thousand at a time; if it is this far
-/// behind, failures are dropped, and anti-entropy (a comparison with the other members) makes up for them.
+/// The maximum number of [`Input::Learned`]s that may be queued. The cluster's thread takes a thousand at a time; if it
+/// is this far behind, failures are dropped, and anti-entropy (a comparison with the other members) makes up for them.
 const MAX_PENDING_GOSSIP: usize = 65_536;
 
 /// An input of the cluster's thread.
 pub(super) enum Input {
-    /// This process's cache learned or forgot something.
+    /// This process's cache has added or removed entries.
     Learned(Vec<StoreEffect>),
     /// Call [`ClusterHandle::take_searches`].
     Searches,
-    /// A session asks the owner of a name.
+    /// A session asks the coordinating member of a name for permission to forward a bind.
     Ask { ask: AskId, credential: Credential, replies: mpsc::UnboundedSender<Permission> },
     /// An event for the node that needs nothing else.
     Event(NodeEvent),
     /// The admin API asks every member.
     Gather { query: Option<Vec<u8>>, replies: mpsc::UnboundedSender<GatherReply> },
-    /// A query to one member, which gives way to facts and leases.
+    /// A query to one member. It has lower priority than facts and leases.
     Query { to: NodeId, body: Vec<u8>, replies: mpsc::UnboundedSender<GatherReply> },
     /// The cluster's thread has to end.
     Stop,
@@ -52,8 +52,8 @@ pub(super) enum GatherReply {
     From(String, Option<Vec<u8>>),
 }
 
-/// The duty to tell the owner of a name the outcome of an attempt. If it is dropped without a report, it counts as a
-/// fault, so the next attempt gets the lease.
+/// The obligation to report the outcome of an attempt to the name's coordinating member. If it is dropped without a
+/// report, it counts as a fault, so the next attempt gets the lease.
 #[derive(Debug)]
 #[must_use = "dropping it reports a fault to the owner"]
 pub struct Report {
@@ -77,7 +77,8 @@ impl Drop for Report {
     }
 }
 
-/// A question to the owner of a name about one attempt. If it is dropped before the last reply, it is withdrawn.
+/// A request to a name's coordinating member about one attempt. If it is dropped before the last reply, it is
+/// withdrawn.
 #[must_use = "dropping it withdraws the question"]
 pub struct Question {
     cluster: Arc<ClusterHandle>,
@@ -87,7 +88,7 @@ pub struct Question {
 }
 
 impl Question {
-    /// Waits for the next reply. A [`Permission::Granted`] comes with the duty to report the outcome.
+    /// Waits for the next reply. A [`Permission::Granted`] comes with the obligation to report the outcome.
     pub async fn reply(&mut self) -> (Permission, Option<Report>) {
         let permission = self.replies.recv().await.unwrap_or(Permission::Unable);
         if permission == Permission::Waiting {
@@ -99,16 +100,17 @@ impl Question {
         (permission, report)
     }
 
-    /// Asks the present owner of the name.
+    /// Repeats the request to the name's current coordinating member.
     pub fn ask_again(&mut self, credential: &Credential) {
         self.withdraw(false);
         *self = self.cluster.ask(credential);
     }
 
-    /// Ends the question at its deadline. An owner that has not replied at all is skipped until it is heard from again.
+    /// Ends the request at its deadline. A coordinating member that has not replied at all is skipped until it sends
+    /// something again.
     ///
-    /// A question that is merely dropped says nothing about the owner. If it were skipped then, this member would send a
-    /// password to the directory beside the owner's own attempt with it.
+    /// A request that is merely dropped says nothing about the coordinating member. If that member were skipped then,
+    /// this member could forward a password while the coordinating member has an identical attempt in flight.
     pub fn time_out(&mut self) {
         self.withdraw(!self.told_to_wait);
     }
@@ -222,12 +224,12 @@ impl ClusterHandle {
         self.owners.load().as_ref().map_or(1, |owners| owners.count())
     }
 
-    /// Returns whether a bind is refused when the owner of its name cannot be asked.
+    /// Returns whether a bind is rejected when its name's coordinating member cannot be reached.
     pub fn is_strict(&self) -> bool {
         matches!(**self.coordination.load(), Coordination::Strict)
     }
 
-    /// Asks the present owner of the name for the right to ask the directory.
+    /// Asks the name's current coordinating member for permission to forward the bind to the directory.
     pub fn ask(self: &Arc<Self>, credential: &Credential) -> Question {
         let ask = AskId(self.next_ask.fetch_add(1, Ordering::Relaxed));
         let (replies, replied) = mpsc::unbounded_channel();
@@ -242,11 +244,11 @@ impl ClusterHandle {
     }
 
     /// Asks every member on behalf of the admin API, and waits for at most `limit`. Without a query it only waits until
-    /// each has processed what this process has told so far.
+    /// each has processed what this process has sent so far.
     pub async fn gather(&self, query: Option<Vec<u8>>, limit: Duration) -> Gathered {
         let (replies, mut replied) = mpsc::unbounded_channel();
         let mut gathered = Gathered::default();
-        // These are not waited for.
+        // Unreachable members are not waited for.
         let mut unreachable = Vec::new();
         if self.inputs.send(Input::Gather { query, replies }).is_err() {
             return gathered;
@@ -299,7 +301,7 @@ impl ClusterHandle {
         self.peers.store(Arc::new(peers));
     }
 
-    /// Uses new certificates, authorities or hashing keys from now on. Open connections stay.
+    /// Uses new certificates, CAs or hashing keys from now on. Open connections stay.
     pub fn rotate(&self, tls: PeerTls, keys: KeyIds, coordination: Coordination) {
         self.tls.store(Arc::new(tls));
         self.coordination.store(Arc::new(coordination));
@@ -318,7 +320,7 @@ impl ClusterHandle {
         *self.joined.borrow()
     }
 
-    /// Begins to leave: hands over all facts and says goodbye. [`Self::has_left`] tells when this is done.
+    /// Begins to leave: hands over all facts and sends a goodbye message. [`Self::has_left`] tells when this is done.
     pub fn leave(&self) {
         self.tell(NodeEvent::Leave);
     }
@@ -333,7 +335,7 @@ impl ClusterHandle {
         let _ = self.inputs.send(Input::Stop);
     }
 
-    /// Returns this process's certificate and the authorities that it trusts for members.
+    /// Returns this process's certificate and the CAs that it trusts for members.
     pub(super) fn tls(&self) -> Arc<PeerTls> {
         self.tls.load_full()
     }

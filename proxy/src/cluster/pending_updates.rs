@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_that_finds_no_room_is_not_lost() {
+    fn a_change_is_not_lost_when_the_queue_is_full() {
         let mut pending = PendingUpdates::default();
         for until in (1..=1_000).chain([7]) {
             let change = Change { rule_set: RuleSetId(1), scope: ChangeScope::Written(1), until: Tick(until) };

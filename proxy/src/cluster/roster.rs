@@ -1,4 +1,4 @@
-//! The runs of the other members, for those who exchange statistics with them.
+//! The processes of the other members, for the code that exchanges statistics with them.
 
 use bindproxy_core::cluster::message::{MemberPhase, NodeId};
 use bindproxy_core::cluster::node::Node;
@@ -14,7 +14,7 @@ pub struct Peer {
     pub has_different_key: bool,
 }
 
-/// Returns them in the order of their names.
+/// Returns the peers, sorted by name.
 pub(super) fn of(node: &Node) -> Vec<Peer> {
     let mut peers = Vec::new();
     for member in node.members().filter(|member| member.dialled.is_some() || member.accepted.is_some()) {

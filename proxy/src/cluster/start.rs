@@ -26,15 +26,15 @@ use crate::net::event_loop;
 use crate::status::{Heartbeat, Status};
 use crate::tls::PeerTls;
 
-/// The most inputs of one batch. The facts of a batch share a message.
+/// The maximum number of inputs in one batch. The facts of a batch share a message.
 const MAX_INPUTS_PER_BATCH: usize = 1_023;
-/// The most events of connections that wait for the node. Then the connections are read no further.
+/// The maximum number of connection events that wait for the node. At this limit, reading from the connections pauses.
 const MAX_QUEUED_EVENTS: usize = 256;
 /// The interval of the node's timers.
 const TICK_INTERVAL: Duration = Duration::from_millis(500);
 /// Connections of members that the kernel completes before they are accepted.
 const LISTEN_BACKLOG: i32 = 1_024;
-/// An owner takes a lease back this long after the request must have ended.
+/// A coordinating member revokes a lease this long after the request must have ended.
 const LEASE_GRACE: Duration = Duration::from_secs(5);
 
 /// The process could not join a cluster. Nothing is left running.

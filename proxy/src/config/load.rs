@@ -35,8 +35,8 @@ impl Loaded {
         material::watched(&self.config)
     }
 
-    /// Returns the same configuration with the present contents of the files that it names. If some cannot be used, only
-    /// the certificates that can are taken.
+    /// Returns the same configuration with the present contents of the files that it names. If some cannot be used,
+    /// only the usable certificates are taken.
     pub fn renewed(&self) -> Self {
         let mut report = Report::default();
         let fresh = material::load(&self.config, &Surroundings::present(), &mut report);

@@ -1,4 +1,4 @@
-//! The owners, the phone and the stranger.
+//! The demo's clients: the users, the phone, and the attacker.
 
 use std::net::SocketAddr;
 
@@ -29,7 +29,7 @@ pub(super) async fn try_passwords(
     trying.await.map_err(|source| DemoError::Client { who, source })
 }
 
-/// Sends the right password, and prints the answer behind `label`. Returns true if the owner got in.
+/// Sends the correct password, and prints the answer after `label`. Returns true if the user logged in.
 pub(super) async fn log_in(
     screen: &mut Screen<'_>,
     label: &str,

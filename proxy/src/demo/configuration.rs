@@ -16,7 +16,7 @@ pub(super) const fn loopback(port: u16) -> SocketAddr {
 }
 
 impl Addresses {
-    /// The directory's is that of `demo directory`.
+    /// The default addresses. The directory's address is the one that `demo directory` uses.
     pub const USUAL: Self = Self {
         webmail: loopback(3389),
         wiki: loopback(3390),

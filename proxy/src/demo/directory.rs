@@ -21,12 +21,13 @@ pub(super) const ALICE: User = User { login: "alice", dn: "uid=alice,ou=people,d
 pub(super) const BOB: User = User { login: "bob", dn: "uid=bob,ou=people,dc=example,dc=org", password: "bobpw" };
 /// Alice's former password, which her phone still sends.
 pub(super) const STALE_PASSWORD: &str = "winter";
-/// Alice has changed her password so long before the demo.
+/// How long before the demo Alice changed her password.
 const PASSWORD_AGE: Duration = Duration::from_secs(2 * 3600);
 /// Interval between reads of the directory's log while serving.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Starts a directory that locks after `threshold` failures. They count, and the lock lasts, for `lock_time` or for ever.
+/// Starts a directory that locks an account after `threshold` failures. `lock_time` is both the observation window and
+/// the lockout duration. Without it, both are unlimited.
 pub(super) async fn start(
     listen: SocketAddr,
     threshold: u32,

@@ -1,4 +1,4 @@
-//! The second story: a stranger guesses at Bob's password through the webmail.
+//! The second scenario: an attacker guesses Bob's password through the webmail.
 
 use std::net::SocketAddr;
 
@@ -12,7 +12,7 @@ use super::screen::{Screen, Tone};
 
 const GUESSES: usize = 100;
 
-/// Returns true if the webmail was stopped for Bob, and he got in at the wiki.
+/// Returns true if the webmail was blocked for Bob, and he could still log in to the wiki.
 pub(super) async fn play(
     screen: &mut Screen<'_>,
     directory: &RunningDirectory,

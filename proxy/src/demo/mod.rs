@@ -1,5 +1,5 @@
-//! `bindproxy demo`: a phone sends a stale password, and a stranger guesses, first directly and then through bindproxy. The
-//! directory's count of failed binds shows the difference.
+//! `bindproxy demo`: a phone sends a stale password, and an attacker guesses passwords, first directly and then through
+//! bindproxy. The directory's count of failed binds shows the difference.
 //!
 //! The directory is [`bindproxy_directory`], and its clients are [`bindproxy_directory::client`].
 
@@ -32,7 +32,7 @@ use crate::server::run::{RunError, default_workers};
 
 /// How long the demo's proxy waits for its clients when the demo ends.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
-/// Number of failures that lock an account. The soft lockout wants some room.
+/// Number of failures that lock an account. Soft lockout needs some headroom below it.
 const THRESHOLD: u32 = 5;
 const LOCK_TIME: Duration = Duration::from_secs(30 * 60);
 /// How long the proxy may take to read the lockout policy.
@@ -111,7 +111,7 @@ pub async fn run(
     ended
 }
 
-/// Also returns the addresses with the ports that the proxy has got.
+/// Also returns the addresses with the ports that the proxy was assigned.
 fn start_proxy(mut addresses: Addresses) -> Result<(Server, Addresses), RunError> {
     let loaded = config::load_text(&addresses.configuration(), Path::new("."))?;
     let proxy = Server::start(&loaded, default_workers(), None)?;
@@ -193,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_printed_configuration_is_good() {
+    fn the_printed_configuration_is_valid() {
         let loaded = config::load_text(&Addresses::USUAL.configuration(), Path::new(".")).unwrap();
         assert_eq!(loaded.config.upstreams[0].effective_port(), 10389);
     }
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_port_in_use_is_named_with_its_flag() {
+    fn the_error_for_a_port_in_use_names_the_flag_that_changes_it() {
         let taken = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = taken.local_addr().unwrap();
         let message = ensure_port_is_free(address, "--admin").unwrap_err().to_string();

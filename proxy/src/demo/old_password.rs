@@ -1,4 +1,4 @@
-//! The first story: Alice's phone keeps sending her old password.
+//! The first scenario: Alice's phone keeps sending her old password.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -67,7 +67,7 @@ pub(super) async fn play(
     Ok(Outcome { direct, through, has_logged_in })
 }
 
-/// Lets the phone go on until the future is dropped.
+/// Keeps sending the phone's old password until the future is dropped.
 pub(super) async fn keep_polling(proxy: SocketAddr) -> Result<(), DemoError> {
     loop {
         tokio::time::sleep(PHONE_INTERVAL).await;

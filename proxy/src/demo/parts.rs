@@ -1,4 +1,4 @@
-//! The directory and the client of the demo as commands of their own, so that the story can be played in a cluster.
+//! The demo's directory and client as separate commands, so that the scenario can be run in a cluster.
 
 use std::io::{self, Write};
 use std::net::SocketAddr;

@@ -1,7 +1,7 @@
 //! The per-account lock, which lets one bind in the whole cluster at a time try a password of an account.
 //!
 //! Without it, ten guesses that arrive together would each see an account with no failures, and together lock it. The
-//! lock is granted by the member that owns it. While members are missing, time slices keep them apart as well.
+//! lock is granted by its coordinating member. While members are missing, the members also take turns in time slices.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,8 +34,8 @@ impl Gate {
     ) -> Result<AccountGuard, FlowError> {
         let now = self.clock.now();
         let deadline = now.after(limit);
-        // Each client address queues only one bind for the lock, so that Alice does not wait behind an attacker's
-        // thousand.
+        // Each client address queues only one bind for the lock, so that Alice does not wait behind a thousand binds of
+        // an attacker.
         let _place = match lock {
             AccountLock::Budget(account) => Some(
                 self.login_slots.place_in_queue(account, source.tag(), now, limit).await.ok_or(FlowError::TimedOut)?,
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn members_that_are_cut_off_from_each_other_never_try_at_the_same_time() {
+    fn partitioned_members_never_try_passwords_at_the_same_time() {
         let names = ["a", "b", "c"];
         for now in 0..1_000 {
             let mut trying = Vec::new();
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn no_member_waits_for_a_slice_while_none_is_missing() {
+    fn no_member_waits_for_a_time_slice_while_all_members_are_present() {
         let others = [("b", MemberState::Alive), ("c", MemberState::Left)];
         assert_eq!(pause(&report("a", &others), Tick(77)), None);
         assert_eq!(pause(&report("a", &[]), Tick(77)), None);

@@ -1,4 +1,4 @@
-//! A bind on its way through the flow of the core, with the tasks and the cluster around it.
+//! A bind in the core's decision flow, together with the tasks and cluster requests that it needs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use super::Gate;
 use crate::cluster::handle::Report;
 use crate::cluster::waiter::Waiter;
 
-/// Receives the verdict of an equal bind, or the lease if that bind ended without one.
+/// Receives the verdict of an identical bind, or the lease if that bind ended without one.
 pub type Ticket = oneshot::Receiver<Release>;
 
-/// A bind at the gate, at one moment.
+/// A bind as it is presented to the gate at one point in time.
 pub struct Presented<'a> {
     pub gate: &'a Arc<Gate>,
     pub request: Request<'a>,
@@ -29,23 +29,23 @@ pub struct Presented<'a> {
 /// A bind that the store could not answer at once.
 ///
 /// Dropping it before its last step (after a panic, or at shutdown) counts as a transport error, so that the next
-/// waiting bind gets the lease, here and at the member that owns the name.
+/// waiting bind gets the lease, here and at the name's coordinating member.
 #[must_use = "dropping it abandons the bind"]
 pub struct Attempt {
     gate: Arc<Gate>,
     pub flow: Box<Flow>,
     /// When the present step was chosen.
     pub step_began: ProcessTick,
-    /// Set if the member that owns the name waits for the outcome.
+    /// Set if the name's coordinating member waits for the outcome.
     report: Option<Box<Report>>,
 }
 
-/// What the store says about a bind at first sight.
+/// The result of the first lookup of a bind in the store.
 #[must_use = "dropping an open attempt abandons the bind"]
 pub enum Lookup {
     /// The same password has failed for this name, and this was the answer.
     Remembered(Arc<Verdict>),
-    /// The limit on guessing has stopped the source, which gets this answer whatever its password is.
+    /// The guess limit has blocked the source, which gets this answer whatever its password is.
     Stopped(Arc<Verdict>),
     /// The attempt, with its first step.
     Open(Attempt, Step<Ticket>),

@@ -69,7 +69,7 @@ mod tests {
         let in_shadow = || begin(gate, true);
         let refused = |attempt| answer(gate, attempt, WRONG) == Some(true);
 
-        // Two at once, of which `Enforce` would have held back the second.
+        // Two concurrent binds, of which `Enforce` would not have forwarded the second.
         let (first, second) = (in_shadow(), in_shadow());
         assert_eq!([first, second].map(refused), [false, true]);
         let level = || gate.cache.explain(NameQuery::Name(b"uid=alice"), gate.time.now());
@@ -78,7 +78,7 @@ mod tests {
         assert_eq!(level().expect("a failure").entries[0].level, before, "repetition does not raise the TTL");
         assert!(begin(gate, false).is_none(), "the failure counts where the cache is enforced");
 
-        // Somebody made it the right password.
+        // The account's password has now been set to this one.
         answer(gate, in_shadow(), 0);
         assert!(begin(gate, false).is_some());
         assert!(!in_shadow().unwrap().flow.was_remembered());
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn no_bind_waits_for_one_in_shadow_mode() {
+    fn no_bind_waits_for_an_identical_bind_in_shadow_mode() {
         let gate = &worker().shared.gate;
         let (pending, leader, _third) = (begin(gate, true), begin(gate, false), begin(gate, true));
         drop(pending);

@@ -7,7 +7,7 @@ use crate::metrics::{Metrics, Removal};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
     Here,
-    /// Another member, which informs all others itself.
+    /// The change came from another member, which informs all other members itself.
     Cluster,
 }
 

@@ -1,4 +1,4 @@
-//! Replaces the hashing keys, and tells which good passwords were lost with an earlier one.
+//! Replaces the hashing keys, and determines which known-good passwords were lost with an earlier key.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ impl Gate {
         }
     }
 
-    /// Returns true unless the password of an account's login, `age` ago, can still be recognised.
+    /// Returns true if the password of an account's login, `age` ago, can no longer be recognized.
     ///
     /// Alice is on holiday while the key is rotated. The record of her account still leads to her last login, but that
     /// was hashed with a key which is gone. Hashes do not name their key, so a login from before the start of this process

@@ -1,5 +1,6 @@
-//! Gets the lease for an attempt of the proxy's own: a login of the reader account, or a lock on an account. These take
-//! the same flow as the binds of clients, so that only one member makes them at a time. The metrics leave them out.
+//! Gets the lease for one of the proxy's own attempts: a login of the service account, or a lock on an account. These
+//! take the same flow as the binds of clients, so that only one member makes them at a time. The metrics leave them
+//! out.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +24,7 @@ impl Gate {
         Presented { gate: self, request, now: self.clock.now(), sprays: None }
     }
 
-    /// Returns the attempt at [`Step::Send`], as soon as no member makes an equal one.
+    /// Returns the attempt at [`Step::Send`], as soon as no member has an identical attempt in flight.
     pub(super) async fn acquire_lease(
         self: &Arc<Self>,
         name: &[u8],
@@ -59,7 +60,7 @@ mod tests {
     use crate::worker::tests::worker;
 
     #[test]
-    fn thousands_of_clients_that_gave_up_pass_the_lease_on() {
+    fn the_lease_is_passed_on_past_thousands_of_clients_that_gave_up() {
         let gate = &worker().shared.gate;
         let credential = gate.cache.hasher().credential(LdapVersion::V3, b"uid=alice", b"secret");
         let begin = || gate.present(b"uid=alice", b"secret").begin(&credential, Source::local(), Protection::default());

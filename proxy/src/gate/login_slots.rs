@@ -67,7 +67,8 @@ impl LoginSlots {
         self.request_by((slots.account, None), slots, now)
     }
 
-    /// Notes a success of a login that had no slot, such as the first one of an account. Equal binds have waited for it.
+    /// Notes a success of a login that had no slot, such as the first one of an account. Identical binds have waited
+    /// for it.
     pub fn note_success(&self, account: RecordKey, success: AcceptedLogin) {
         let key = (account, None);
         let shard = self.shard_of(key);
@@ -76,8 +77,8 @@ impl LoginSlots {
         wake(shard, locked, key, Some(success.answered_at));
     }
 
-    /// Lets one bind of each source queue for an account's lock. An attacker's further guesses wait here, so the owner
-    /// of the account has only one of them before her, and does not time out behind the whole flood.
+    /// Lets one bind of each source queue for an account's lock. An attacker's further guesses wait here, so the
+    /// account's user waits behind only one of them, and does not time out behind the whole flood.
     pub(super) async fn place_in_queue(
         &self,
         account: RecordKey,
@@ -107,7 +108,7 @@ impl LoginSlots {
     }
 
     fn shard_of(&self, key: QueueKey) -> &SharedShard {
-        // A table uses the lowest and the highest bits of the hash.
+        // Select the shard with the middle bits, because a hash table uses the lowest and the highest bits.
         &self.0[(hash_of(key) >> 32) as usize % SHARDS]
     }
 }
@@ -144,8 +145,8 @@ impl SlotGuard {
         self.give_back(Some(AcceptedLogin { sent_at, answered_at, was_in_burst: self.result == SlotResult::Together }));
     }
 
-    /// Notes that the directory has refused the login. The slot is kept until the other binds can know of that, or the
-    /// next one would take it and send the same password.
+    /// Records that the directory has rejected the login. The slot is held until other binds can see the rejection.
+    /// Otherwise, the next bind would take the slot and send the same password.
     pub fn refused(&self, now: ProcessTick) {
         if let Some(shard) = &self.shard
             && let Some(queue) = shard.lock().queue(self.key)
@@ -245,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_success_wakes_all_binds_unless_a_refusal_came_first() {
+    fn a_slow_success_wakes_all_waiting_binds_unless_a_rejection_came_first() {
         for (is_refused, woken) in [(false, 10), (true, 1)] {
             let slots = LoginSlots::default();
             let [first, second] = [(); 2].map(|()| granted(&slots, 1, 2));
@@ -283,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_accounts_of_the_last_seconds_take_memory() {
+    fn only_accounts_with_logins_in_the_last_seconds_use_memory() {
         let slots = LoginSlots::default();
         for number in 0..100_000 {
             let now = ProcessTick(NOW.0 + u64::from(number));

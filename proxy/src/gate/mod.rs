@@ -4,8 +4,9 @@
 //! [`Presented::begin`] looks a bind up without waiting. Unless the store has the answer, it returns an [`Attempt`],
 //! whose steps the session performs.
 //!
-//! Equal binds are coalesced (single-flight). One holds the *lease*, the right to send this name and password to the
-//! directory, and the others wait for its *verdict*. If it ends without one, the lease passes to the next.
+//! Identical binds are coalesced (single-flight). One holds the *lease*, the right to send this name and password to
+//! the directory, and the others wait for its *verdict*. If that bind ends without a verdict, the lease passes to the
+//! next.
 
 mod account_lock;
 mod attempt;
@@ -126,7 +127,7 @@ impl Gate {
         self.login_slots.request(slots, now)
     }
 
-    /// Lets the logins that wait for a slot of this account follow one that has succeeded without a slot.
+    /// Lets the logins that wait for a slot of this account proceed after a login has succeeded without a slot.
     pub fn note_success_without_slot(&self, account: RecordKey, success: AcceptedLogin) {
         self.login_slots.note_success(account, success);
     }
@@ -140,13 +141,13 @@ impl Gate {
         self.cluster.get()
     }
 
-    /// Forgets the failed binds of `name` after its password or lock state changed, because a rejected password may be
-    /// right now.
+    /// Clears the cached failures of `name` after its password or lockout state changed, because a rejected password
+    /// may be correct now.
     pub fn password_changed(&self, name: &[u8], now: ProcessTick) {
         self.publish(self.cache.password_changed(name, self.time.of(now)));
     }
 
-    /// Forgets failed binds, here and at the other members.
+    /// Clears cached failures, on this member and on the others.
     pub fn flush(&self, scope: FlushScope<'_>) -> Flushed {
         let flushed = self.cache.flush(scope, self.time.now());
         self.publish(flushed.effects.clone());
@@ -187,7 +188,8 @@ impl Gate {
     /// Passes verdicts and leases on to the binds that waited for them.
     ///
     /// If a client has gone when its lease comes, the lease goes to the next one, or all others would wait until their
-    /// timeout. This is a loop and no recursion, because thousands may have given up while a directory did not answer.
+    /// timeout. This is a loop rather than recursion, because thousands may have given up while a directory did not
+    /// answer.
     pub fn release(&self, released: Vec<(Waiter, Release)>) {
         let mut released = VecDeque::from(released);
         while let Some((waiter, release)) = released.pop_front() {

@@ -13,7 +13,7 @@ use crate::codec::code;
 ///
 /// If it is dropped between [`Self::sent`] and [`Self::answered`], the directory may carry it out all the same: after a
 /// timeout, an abandon, or the loss of either connection. Alice may then try her new password a moment too early, and
-/// the negative cache would go on refusing it after it has become right. So such a change is followed for a while.
+/// the negative cache would go on rejecting it after it has become correct. So such a change is tracked for a while.
 #[must_use = "it must be told when the change is sent and answered"]
 pub struct PasswordChange {
     gate: Arc<Gate>,
@@ -36,8 +36,8 @@ impl PasswordChange {
         self.is_under_way = true;
     }
 
-    /// Returns whether failures were forgotten. An unreadable result counts as a success, because forgetting too much
-    /// only costs attempts, and forgetting too little refuses a right password.
+    /// Returns whether cached failures were cleared. An unreadable result counts as a success, because clearing too
+    /// much only costs attempts, whereas clearing too little rejects a correct password.
     pub fn answered(mut self, result: Option<u32>, now: ProcessTick) -> bool {
         // Another proxy on the way says "unavailable" when it has lost the answer. After a referral, the client may
         // repeat the change at the server that it names, without this proxy.

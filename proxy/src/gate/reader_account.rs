@@ -1,5 +1,5 @@
-//! Lets one member of the cluster at a time try the password of the reader account. All members have the same one, so
-//! if it is wrong, five pods that each tried it once could lock the account.
+//! Lets one member of the cluster at a time try the password of the service account. All members have the same
+//! password, so if it is wrong, five pods that each tried it once could lock the account.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +34,8 @@ impl Coordinator for ReaderAccountCoordinator {
     fn time_since_flush(&self, name: &str) -> Option<Duration> {
         let Self(gate) = self;
         let now = gate.time().now();
-        // A flush is dated a moment ahead. The failure of an attempt before then would not stop the other members.
+        // A flush is timestamped slightly in the future. The failure of an attempt before that time would be void, and
+        // would not keep the other members from trying.
         let flushed_at = gate.cache().last_flush_of(name.as_bytes()).filter(|at| *at < now)?;
         Some(now.since(flushed_at))
     }

@@ -18,7 +18,7 @@ pub struct SprayWatch {
     key: Zeroizing<[u8; 32]>,
     /// `None` without `spraying`.
     tables: Mutex<Option<Sprays>>,
-    // These three repeat what the tables say, so that most binds need neither the hash nor the lock.
+    // These three fields mirror the state of the tables, so that most binds need neither the hash nor the lock.
     is_on: AtomicBool,
     refuses: AtomicBool,
     quiet_from: AtomicU64,
@@ -71,7 +71,7 @@ impl SprayWatch {
         }
     }
 
-    /// Records a hit if a password that was right is sprayed. While none is, the password is not hashed.
+    /// Records a hit if a correct password is a sprayed one. While no password is sprayed, the password is not hashed.
     pub fn accepted(&self, password: &[u8], bind: &ObservedBind<'_>, now: ProcessTick) {
         if self.has_any(now) && self.with_hash(password, |tables, hash| tables.accepted(hash, bind, now)) {
             self.metrics.hits.inc();

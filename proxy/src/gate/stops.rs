@@ -1,4 +1,4 @@
-//! The sources that the limit on guessing has stopped, until the audit log takes them.
+//! Holds the sources that the guess limit has newly blocked, until the audit log collects them.
 
 use bindproxy_core::decision::judge::Stop;
 use bindproxy_core::store::Source;
@@ -6,13 +6,14 @@ use bindproxy_core::time::Tick;
 
 use super::Gate;
 
-/// The audit log takes them every second, and each has cost a guesser several binds with a read.
+/// This limit is ample: the audit log collects new blocks every second, and each block has cost an attacker several
+/// binds with an account read.
 const MAX_NEW_STOPS: usize = 4_096;
 
-/// The first bind that a stop has refused.
+/// The first bind that a block has rejected.
 #[derive(Clone, Debug)]
 pub struct NewStop {
-    /// As in the bind.
+    /// The bind name, as the client sent it.
     pub name: Box<[u8]>,
     pub source: Source,
     pub listener: String,
@@ -28,7 +29,7 @@ impl Gate {
         }
     }
 
-    /// Returns those since the last call, the oldest first.
+    /// Returns the new blocks since the last call, the oldest first.
     pub fn take_stops(&self) -> Vec<NewStop> {
         std::mem::take(&mut self.new_stops.lock())
     }

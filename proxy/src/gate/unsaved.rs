@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// How soon a change must be saved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
-    /// A login with a password that was already known as good. If a crash loses it, an earlier login is still known.
+    /// A login with a password that was already known-good. If a crash loses it, an earlier login is still known.
     Refresh,
     /// Anything else, such as a failure or a flush.
     Change,
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refresh_waits_until_it_is_due_or_a_change_is_saved() {
+    fn a_refresh_is_saved_only_when_it_is_due_or_together_with_a_change() {
         let unsaved = Unsaved::default();
         unsaved.note(Refresh);
         assert_eq!([Change, Refresh, Refresh].map(|least| unsaved.take(least)), [None, Some(Refresh), None]);

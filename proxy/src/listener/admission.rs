@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_limits_hold_and_a_closed_connection_no_longer_counts() {
+    fn the_total_and_per_address_limits_apply_and_a_closed_connection_no_longer_counts() {
         let admission = Admission::default();
         let limits = AdmissionLimits { all: 3, per_address: 1 };
         let address: IpAddr = "192.0.2.1".parse().unwrap();

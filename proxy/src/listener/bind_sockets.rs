@@ -18,8 +18,8 @@ use crate::net::linux_options;
 /// Length of the kernel's queue of connections that wait to be accepted. `net.core.somaxconn` shortens it.
 pub(super) const BACKLOG: i32 = 65_535;
 
-/// Most bytes for one client that the kernel buffers before sending. The default is up to 4 MiB for each client that
-/// requests much and reads nothing, and they count towards the container's memory limit.
+/// The maximum number of bytes for one client that the kernel buffers before sending. The default is up to 4 MiB for
+/// each client that requests much and reads nothing, and they count towards the container's memory limit.
 const UNSENT_BYTES: u32 = 128 * 1024;
 
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(120);
@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn accepted_connections_inherit_the_options() {
+    fn accepted_connections_inherit_the_listeners_socket_options() {
         let (listener, address) = bind_tcp("127.0.0.1:0".parse().unwrap()).unwrap();
         let refused = std::net::TcpStream::connect(address).expect_err("nobody listens yet");
         assert_eq!(refused.kind(), io::ErrorKind::ConnectionRefused);

@@ -95,7 +95,8 @@ pub fn start(worker: &Rc<Worker>, accepted: Accepted) {
     // The runtime catches a panic in this task, so only this connection ends.
     tokio::task::spawn_local(async move {
         match establish(&mut guard, socket).await {
-            // Each needs a task of its own: an idle session would otherwise keep the memory of the handshake's future.
+            // Each session needs a separate task. Otherwise, an idle session would keep the memory of the handshake's
+            // future.
             Ok(Established { transport, address, announced }) => match guard.listener.relay.clone() {
                 None => {
                     let session = Session::new(guard.worker.clone(), guard.listener.clone(), transport, address);
@@ -209,7 +210,7 @@ mod tests {
     use crate::worker::tests::worker;
 
     #[test]
-    fn a_panic_ends_one_connection_is_counted_and_gives_everything_back() {
+    fn a_panic_ends_only_one_connection_is_counted_and_releases_its_resources() {
         let options = tokio::runtime::LocalOptions::default();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build_local(options).unwrap();
         runtime.block_on(async {

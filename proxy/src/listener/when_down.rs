@@ -11,7 +11,7 @@ use crate::upstream::reachability::Port;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What it takes to open a listener again.
+/// The information needed to open a listener again.
 pub struct Reopening {
     index: usize,
     listener: Listener,

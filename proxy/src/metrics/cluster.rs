@@ -121,7 +121,7 @@ impl ClusterMetrics {
         self.syncs[result as usize].inc();
     }
 
-    /// Counts the result of a bind whose name another member owns.
+    /// Counts the result of a bind whose name is coordinated by another member.
     pub fn lease(&self, result: LeaseResult) {
         self.leases[result as usize].inc();
     }

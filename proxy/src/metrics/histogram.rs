@@ -17,7 +17,7 @@ use super::table::{Family, Kind};
 
 /// With more threads than this, some share a stripe, which only makes them slower.
 const STRIPES: usize = 8;
-/// The most bounds of any histogram in the table, without `+Inf`.
+/// The maximum number of bucket bounds of any histogram in the table, without `+Inf`.
 const MAX_BOUNDS: usize = 14;
 
 thread_local! {
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bound_belongs_to_its_own_bucket_and_the_last_bucket_takes_the_rest() {
+    fn a_value_equal_to_a_bound_counts_in_that_bucket_and_larger_values_in_the_last() {
         let histogram = child();
         for taken in [Duration::ZERO, Duration::from_micros(10), Duration::from_nanos(10_001), Duration::from_secs(11)]
         {

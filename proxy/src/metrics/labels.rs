@@ -64,7 +64,7 @@ closed_label! {
         LockoutRefused = "lockout_refused",
         /// Refused because its password has failed for many other accounts.
         SprayRefused = "spray_refused",
-        /// Refused whatever its password is, because the limit on guessing has stopped its source.
+        /// Rejected regardless of the password, because the guess limit has blocked its source.
         SourceStopped = "source_stopped",
         /// Without name and password.
         Anonymous = "anonymous",
@@ -79,7 +79,7 @@ closed_label! {
 }
 
 closed_label! {
-    /// What became of a search that a rule of the search cache takes.
+    /// The outcome of a search that matches a rule of the search cache.
     SearchLookup {
         Hit = "hit",
         Miss = "miss",
@@ -101,7 +101,7 @@ core_label! {
 const _: () = assert!(SearchRemoval::ALL.len() == SearchRemoval::LABELS.len());
 
 closed_label! {
-    /// The fate of an audit event.
+    /// Whether an audit event was written or dropped.
     AuditResult {
         Written = "written",
         /// The output did not take it, or its queue was full.
@@ -135,10 +135,10 @@ closed_label! {
     /// The result of reading the state of an account.
     AccountRead {
         Ok = "ok",
-        /// The reader account lacks a right.
+        /// The service account lacks a permission.
         Hidden = "hidden",
         NotFound = "not_found",
-        /// The directory did not answer, refused the reader account, or is of an unknown kind.
+        /// The directory did not answer, rejected the service account, or is of an unknown kind.
         Failed = "failed",
     }
 }
@@ -323,7 +323,7 @@ closed_label! {
         PasswordChanged = "password_changed",
         /// Removed by an administrator.
         Flushed = "flushed",
-        /// A distrusted server refused the password, and has turned out to refuse right ones.
+        /// A suspect server rejected the password, and turned out to reject correct passwords.
         UpstreamDistrusted = "upstream_distrusted",
     }
 }
@@ -359,7 +359,7 @@ closed_label! {
 closed_label! {
     /// What is wrong with another member.
     MemberProblem {
-        /// It is listed or remembered, and unreachable.
+        /// The member is listed or was met before, and is unreachable.
         Missing = "missing",
         /// Its protective settings or secrets differ.
         Different = "different",
@@ -498,7 +498,7 @@ core_label! {
 }
 
 closed_label! {
-    /// The reason why a server that answers is used only while no other is healthy.
+    /// The reason why a server is degraded: it responds, but is used only while no other server is healthy.
     SickReason {
         DatabaseUnavailable = "database_unavailable",
         EntriesMissing = "entries_missing",

@@ -382,12 +382,13 @@ impl Metrics {
         self.unprotected[reason as usize].inc();
     }
 
-    /// Sets the gauge that is 1 while a single old password cannot lock its owner's account.
+    /// Sets the gauge that is 1 while a single old password cannot lock its user's account.
     pub fn lockout_safe(&self, safe: bool) {
         self.lockout_safe.set(i64::from(safe));
     }
 
-    /// Sets the gauge that is 1 while the proxy enforces, and knows that this does not keep every account open.
+    /// Sets the gauge that is 1 while the proxy enforces its decisions, but knows that some accounts can still be
+    /// locked.
     pub fn lockout_at_risk(&self, at_risk: bool) {
         self.lockout_at_risk.set(i64::from(at_risk));
     }

@@ -101,7 +101,7 @@ mod tests {
     use super::{Stat, status_kib};
 
     #[test]
-    fn stat_survives_a_command_with_brackets_and_spaces() {
+    fn proc_stat_is_parsed_even_if_the_command_name_has_brackets_and_spaces() {
         let line =
             "42 (a ) b) S 1 42 42 0 -1 4194560 100 0 0 0 150 50 0 0 20 0 7 0 12345 1000 200 18446744073709551615";
         assert_eq!(Stat::parse(line), Some(Stat { cpu_ticks: 200.0, threads: 7.0, start_ticks: 12345.0 }));
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_found_by_its_whole_key() {
+    fn a_memory_field_is_matched_by_its_whole_key() {
         let status = "Name:\tx\nVmSize:\t  2048 kB\nVmRSS:\t    64 kB\n";
         assert_eq!(status_kib(status, "VmRSS:"), Some(64.0));
         assert_eq!(status_kib(status, "VmSwap:"), None);

@@ -76,7 +76,7 @@ fn four_listeners_and_four_upstreams_stay_under_650_series_and_all_exist_from_th
     let at_start: BTreeSet<String> = samples(&metrics.render()).into_keys().collect();
     exercise(&metrics, &listeners, &upstreams);
     let later: BTreeSet<String> = samples(&metrics.render()).into_keys().collect();
-    // A relay and a rule for searches come on top.
+    // A relay and a search cache rule add further series.
     let count =
         later.iter().filter(|series| !series.starts_with("bindproxy_relay_") && !series.contains("rule=")).count();
     assert!(count < 650, "{count} series");
@@ -101,7 +101,7 @@ fn counters_begin_at_zero() {
 }
 
 #[test]
-fn each_event_lands_in_its_own_series() {
+fn each_event_is_counted_in_its_own_series() {
     let metrics = Metrics::new(&names("l", 1), &names("u", 1));
     metrics.bind(BindDecision::CacheRejected, BindResult::InvalidCredentials);
     metrics.listener("l0").closed(CloseReason::UntrustedProxyHeader);
@@ -128,7 +128,7 @@ fn each_event_lands_in_its_own_series() {
 }
 
 #[test]
-fn a_bind_is_a_request_and_counted_once_however_often_it_is_rendered() {
+fn a_bind_counts_as_one_request_however_often_the_metrics_are_rendered() {
     let metrics = Metrics::new(&[], &[]);
     metrics.bind(BindDecision::CacheRejected, BindResult::InvalidCredentials);
     metrics.bind(BindDecision::Upstream, BindResult::InvalidCredentials);
@@ -139,7 +139,7 @@ fn a_bind_is_a_request_and_counted_once_however_often_it_is_rendered() {
 }
 
 #[test]
-fn reload_replaces_the_hash_and_drops_upstreams_that_are_gone() {
+fn a_reload_replaces_the_config_hash_and_drops_the_series_of_removed_upstreams() {
     let metrics = Metrics::new(&[], &names("u", 2));
     metrics.set_config("old", 1);
     metrics.set_config("new", 2);
@@ -155,7 +155,7 @@ fn reload_replaces_the_hash_and_drops_upstreams_that_are_gone() {
 }
 
 #[test]
-fn a_refused_reload_shows_until_another_configuration_serves() {
+fn a_rejected_reload_stays_visible_until_another_configuration_is_active() {
     let metrics = Metrics::new(&[], &[]);
     let shown = || value(&metrics, "bindproxy_config_last_reload_successful");
     metrics.set_config("first", 1);

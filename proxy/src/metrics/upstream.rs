@@ -17,7 +17,7 @@ pub struct UpstreamMetrics {
     pub up: IntGauge,
     pub endpoints_up: IntGauge,
     pub endpoints_down: IntGauge,
-    /// 1 while a server refuses passwords that were right, for many accounts at once.
+    /// 1 while the server is suspect: it rejects known-good passwords of many accounts at once.
     pub distrusted: IntGauge,
     /// 1 while logged-in clients hold all connections.
     pub exhausted: IntGauge,
@@ -41,7 +41,7 @@ struct Counters {
     durations: Vec<Histogram>,
     connect_failures: Vec<IntCounter>,
     sick: Vec<IntGauge>,
-    /// The family, because the series exists only while the time is known.
+    /// Holds the metric family rather than a series, because the series exists only while the expiry time is known.
     certificates: IntGaugeVec,
 }
 

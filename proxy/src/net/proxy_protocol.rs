@@ -32,7 +32,7 @@ pub struct Ends {
 }
 
 impl Ends {
-    /// Creates a value in which an IPv4 address has its own form, not that of IPv6.
+    /// Creates a value in which IPv4-mapped IPv6 addresses are converted to plain IPv4.
     pub fn new(client: SocketAddr, server: SocketAddr) -> Self {
         let canonical = |address: SocketAddr| SocketAddr::new(address.ip().to_canonical(), address.port());
         Self { client: canonical(client), server: canonical(server) }
@@ -106,7 +106,8 @@ fn parse_binary(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> 
     }
     let Some(header) = octets.get(..total) else { return Ok(None) };
     if fixed[12] == LOCAL {
-        // The specification says to ignore the family then, but ppp checks the length against it.
+        // The specification says to ignore the address family for LOCAL, but the ppp crate checks the length against
+        // it.
         return Ok(Some(ProxyHeader { octets: total, ends: None }));
     }
     let header = ppp::v2::Header::try_from(header).map_err(|error| ProxyHeaderError::Malformed(error.to_string()))?;
@@ -192,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_is_read_and_its_prefixes_ask_for_more() {
+    fn a_complete_header_is_parsed_and_every_prefix_is_reported_as_incomplete() {
         let octets = example();
         for end in 0..octets.len() {
             assert_eq!(parse(&octets[..end]), Ok(None), "{end}");
@@ -201,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn a_written_header_is_parsed_back_unchanged() {
         assert_eq!(header(Some(ends())), example());
         assert_eq!(header(None).len(), 16);
         assert_eq!(parse(&header(None)), Ok(Some(ProxyHeader { octets: 16, ends: None })));
@@ -212,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn health_checks_of_the_balancer_have_no_client() {
+    fn health_checks_of_the_load_balancer_have_no_client_address() {
         for family in [0, 0x11, 0xFF] {
             let octets = [&SIGNATURE[..], &[0x20, family, 0, 0]].concat();
             assert_eq!(parse(&octets), Ok(Some(ProxyHeader { octets: 16, ends: None })));

@@ -58,8 +58,8 @@ impl Transport {
         Some(Ends::new(stream.peer_addr().ok()?, stream.local_addr().ok()?))
     }
 
-    /// Closes the connection with a reset instead of a regular end, so that the peer does not take what it has received
-    /// for everything. A unix socket has no reset.
+    /// Closes the connection with a reset instead of a regular end, so that the peer does not mistake the received data
+    /// for complete. A unix socket has no reset.
     pub fn reset(self) {
         if let Some(stream) = self.tcp() {
             // Best effort: without the option, the peer sees a regular end.
@@ -159,8 +159,8 @@ impl AsyncRead for Transport {
     }
 }
 
-/// rustls decrypts in its receive buffer, where a password would stay as long as the connection is idle. The only access
-/// to the free part of that buffer is to be asked to fill it.
+/// rustls decrypts in its receive buffer, where a password would stay as long as the connection is idle. The free part
+/// of that buffer is accessible only to a reader that rustls asks to fill it.
 struct Wiper;
 
 impl io::Read for Wiper {

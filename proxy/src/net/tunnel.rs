@@ -26,7 +26,7 @@ pub struct Tunnel {
 pub struct Transferred {
     pub from_client: usize,
     pub to_client: usize,
-    /// Set if there were bytes, or if a side has finished.
+    /// True if any bytes were transferred, or if a side has finished.
     pub any: bool,
 }
 
@@ -91,7 +91,8 @@ impl Tunnel {
             transferred.to_client += bytes(answered);
             transferred.from_client += bytes(asked);
         }
-        // A task that yields is polled after the runtime has checked the sockets, one that wakes itself before.
+        // Yield instead of waking this task: a task that yields is polled after the runtime has checked the sockets,
+        // whereas one that wakes itself is polled before.
         let _ = pin!(yield_now()).poll(cx);
         Ok(transferred)
     }
@@ -109,12 +110,12 @@ fn bytes(transferred: Poll<usize>) -> usize {
 struct Direction {
     /// While bytes wait for the receiver, nothing more is read.
     outbox: Outbox,
-    /// Set once something was read, if only the end.
+    /// True once anything was read, even if only the end of the stream.
     has_begun: bool,
     end: End,
 }
 
-/// How far the end of the sender's bytes has come.
+/// The progress of passing the sender's end of stream on to the receiver.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum End {
     #[default]
@@ -191,7 +192,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "current_thread")]
-    async fn a_slow_client_stops_the_server_and_misses_nothing() {
+    async fn a_slow_client_applies_backpressure_to_the_server_and_loses_no_bytes() {
         let ((mut client, mut reader), (mut server, mut writer)) = (pair(), pair());
         let bytes: Vec<u8> = (0..3_000_000_u32).map(|at| (at % 251) as u8).collect();
         let (mut written, mut arrived, mut was_slow) = (0, Vec::new(), false);
@@ -214,7 +215,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "current_thread")]
-    async fn the_end_comes_after_the_last_octet_and_leaves_the_other_direction_open() {
+    async fn end_of_stream_follows_the_last_byte_and_leaves_the_other_direction_open() {
         let ((mut client, mut user), (mut server, mut service)) = (pair(), pair());
         user.write_all(b"last").unwrap();
         user.shutdown(std::net::Shutdown::Write).unwrap();

@@ -1,4 +1,4 @@
-//! The ends of a client's connection.
+//! The ways in which a client's connection can end.
 
 use std::io;
 
@@ -14,7 +14,7 @@ use crate::metrics::{CloseReason, ListenerMetrics};
 pub enum End {
     /// The client has left.
     Client,
-    /// The client has closed its connection to a port with TLS without a word, as a probe does.
+    /// The client has closed its connection to a port with TLS without sending anything, as a probe does.
     ClosedBeforeHello,
     /// The client has reset its connection before or during the TLS handshake, as the probes of load balancers do.
     ResetInHandshake,
@@ -26,11 +26,11 @@ pub enum End {
     /// The directory has not answered a request.
     Unanswered(Unanswered),
     Closed(Closing),
-    /// With what was wrong, for the log.
+    /// The proxy closes the connection. Includes a description of the problem for the log.
     Explained(Closing, String),
 }
 
-/// Each row: the label of the metric, the notice of disconnection, and the cause with its remedy.
+/// Each row: the label of the metric, the notice of disconnection, and the cause with its fix.
 macro_rules! closings {
     ($($name:ident: $reason:ident, $notice:expr, $cause:literal;)+) => {
         /// The reason why the proxy closes a connection.
@@ -169,9 +169,9 @@ impl End {
 
     /// Classifies an error before the first request over TLS.
     ///
-    /// With GnuTLS, libldap checks the certificate only when the handshake is complete. If it refuses it, it hangs up
-    /// without an alert or a `close_notify`, after StartTLS with an unbind in clear text. haproxy's `check-ssl` ends with a
-    /// reset instead, and finds nothing wrong.
+    /// With GnuTLS, libldap checks the certificate only when the handshake is complete. If libldap rejects the
+    /// certificate, it disconnects without an alert or a `close_notify`, after StartTLS with an unbind in clear text.
+    /// haproxy's `check-ssl` ends with a reset instead, and finds nothing wrong.
     pub fn of_first_read_over_tls(error: &io::Error) -> Self {
         match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
             Some(Error::InvalidMessage(InvalidMessage::InvalidContentType) | Error::AlertReceived(_)) => {

@@ -1,4 +1,5 @@
-//! Refusals whose answer is made elsewhere: a bind gets the directory's own words, and a request of HTTP a page or JSON.
+//! Rejections whose response is built elsewhere: a bind gets the directory's own answer, and an HTTP request gets a
+//! page or JSON.
 
 use std::fmt::Display;
 
@@ -6,7 +7,7 @@ use bindproxy_core::decision::step::RefusalReason;
 
 use super::throttles::{Client, Throttles};
 
-/// Each row: the cause with its remedy.
+/// Each row: the cause with its fix.
 macro_rules! denials {
     ($($name:ident: $cause:literal;)+) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,7 +1,8 @@
-//! Everything that the proxy refuses by a rule of its own, with the words for the client and for the log.
+//! Everything that the proxy rejects by its own rules, with the messages for the client and for the log.
 //!
-//! Most programs do not show the text that they get, so each refusal is logged, once a minute for each cause. Only this
-//! module builds an error of the proxy's own or counts the end of a connection, so none can be added without its words.
+//! Most programs do not show the text that they receive, so each rejection is logged, once a minute for each cause.
+//! Only this module builds the proxy's own errors and counts closed connections, so none can be added without a
+//! message.
 
 mod closing;
 mod denial;

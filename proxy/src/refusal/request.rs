@@ -4,7 +4,7 @@ use super::throttles::{Client, Throttles};
 use super::unanswered::is_outage_code;
 use crate::codec::{build, code, oid};
 
-/// Each row: the result code, the text for the client, and the cause with its remedy.
+/// Each row: the result code, the text for the client, and the cause with its fix.
 macro_rules! refusals {
     ($($name:ident: $code:ident, $told:literal, $cause:literal;)+) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +58,7 @@ impl Refusal {
         build::fault_response(message_id, request, self.code(), self.told()).inspect(|_| self.log(client))
     }
 
-    /// Does the same for StartTLS, whose answer has a name.
+    /// Logs the rejection, and returns the answer to a StartTLS request, which includes a response name.
     pub fn to_start_tls(self, message_id: u32, client: Client<'_>) -> Vec<u8> {
         self.log(client);
         build::extended_response(message_id, self.code(), self.told(), Some(oid::START_TLS))

@@ -1,4 +1,4 @@
-//! Tells a client that cannot begin TLS from a health check.
+//! Distinguishes a client that cannot begin TLS from a health check.
 //!
 //! If Apache cannot read its file of trusted certificates, it connects to the LDAPS port and closes without a byte,
 //! exactly as a TCP health check does. But it tries four times in a row (`LDAPRetries`), whereas a check waits for its
@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn health_checks_are_no_retries_however_many_addresses_and_listeners_there_are() {
+    fn health_checks_are_not_taken_for_retries_with_any_number_of_addresses_and_listeners() {
         assert!(is_retrying([0, 1, 2, 3].map(|at| (1, "ldaps", at))));
         assert!(!is_retrying([0, 200, 400, 600].map(|at| (1, "ldaps", at))));
         assert!(!is_retrying([1, 2, 3, 4].map(|host| (host, "ldaps", 0))));

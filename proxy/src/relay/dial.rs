@@ -19,7 +19,7 @@ use crate::upstream::connection::connect::{ConnectError, Dialer, encrypt};
 pub(super) struct Choice {
     pub(super) targets: Arc<Targets>,
     rest: std::vec::IntoIter<Arc<Target>>,
-    /// The time for all of them together.
+    /// The remaining time for trying all targets.
     left: Duration,
     /// The client's addresses for the PROXY header.
     ends: Option<Ends>,

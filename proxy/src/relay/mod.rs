@@ -29,9 +29,9 @@ use crate::upstream::connection::connect::{ConnectError, Dialer};
 pub struct Relay {
     name: Arc<str>,
     metrics: RelayMetrics,
-    /// Replaced by a reload. A session keeps those that it began with.
+    /// Replaced by a reload. A session keeps the targets that it started with.
     targets: ArcSwap<Targets>,
-    /// The clients so far.
+    /// The number of clients so far.
     clients: AtomicU64,
 }
 

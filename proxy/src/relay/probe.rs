@@ -1,6 +1,6 @@
 //! Finds out when a target that is down answers again.
 //!
-//! Targets that are up are not probed: their clients show how they are, and mail servers log empty connections.
+//! Targets that are up are not probed: their clients reveal their health, and mail servers log empty connections.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -15,7 +15,7 @@ use crate::worker::Worker;
 use crate::worker::sessions::{Command, Phase, SessionHandle};
 
 /// Time without traffic after which a connection is closed when one side has finished and there is no idle timeout. The
-/// other side may have gone without a word.
+/// other side may have disappeared without closing the connection.
 const HALF_CLOSED_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The end of a connection between a client and a target.
@@ -86,7 +86,7 @@ impl RelaySession<'_> {
         match self.handle.take_command() {
             Some(Command::CloseIdle) => return Poll::Ready(Outcome::Regular(Closing::RelayIdle.into())),
             Some(Command::Close) => return Poll::Ready(Outcome::Cut),
-            // The others concern LDAP, or wait for a moment between two requests, which a relay cannot see.
+            // The remaining commands concern LDAP, or wait for a pause between two requests, which a relay cannot see.
             Some(
                 Command::Drain
                 | Command::CloseAged

@@ -73,9 +73,9 @@ impl Target {
     pub(super) fn record(&self, outcome: Result<(), &ConnectError>) {
         let result = match outcome {
             Ok(()) => ProbeResult::Serves,
-            // Says nothing about the target.
+            // A lack of file descriptors says nothing about the target's health.
             Err(ConnectError::NoDescriptor { .. }) => return,
-            // Every other client would wait as long.
+            // After a timeout, every other client would have to wait just as long for this target.
             Err(
                 ConnectError::Timeout(_)
                 | ConnectError::Tls(TlsFault::Silent(_))

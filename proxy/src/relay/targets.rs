@@ -104,7 +104,7 @@ impl Targets {
 fn endpoint(target: &RelayTarget) -> TargetAddress {
     match (&target.socket, &target.host) {
         (Some(path), _) => TargetAddress::Socket(path.clone()),
-        // The rules demand a host and a port for a target without a socket.
+        // Validation requires a host and a port for a target without a socket.
         (None, host) => TargetAddress::of_host(host.as_deref().unwrap_or_default(), target.port.unwrap_or_default()),
     }
 }

@@ -19,9 +19,9 @@ use crate::config::SealedClients;
 use crate::metrics::labels::Origin;
 use crate::metrics::{SearchCacheMetrics, SearchRuleMetrics};
 
-/// A sweep looks at this many slots before it lets the workers have the store again.
+/// A sweep visits this many slots before it releases the store's lock for the workers.
 const SLOTS_PER_LOCK: u32 = 256;
-/// The most slots that one sweep looks at.
+/// The maximum number of slots that one sweep visits.
 const MAX_SLOTS_PER_SWEEP: u32 = 128 * SLOTS_PER_LOCK;
 
 /// What the cache needs of the cluster, which this module may not import.

@@ -24,13 +24,13 @@ const RECORDING_BYTES_DIVISOR: u32 = 16;
 pub struct Wanted {
     active: Guard<Option<Arc<Active>>>,
     rule: usize,
-    /// `None` if its answer must not be kept.
+    /// `None` if the search's answer must not be cached.
     question: Option<CacheQuery>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Coalescing {
-    /// The search may wait for an equal one (single-flight).
+    /// The search may wait for an identical one (single-flight).
     Allowed,
     TimedOut,
 }
@@ -39,7 +39,8 @@ pub enum Lookup {
     Hit(Arc<Answer>),
     /// Ask the directory, and pass its answer to the [`Fetch`].
     Miss(Fetch),
-    /// Look again when an equal search has ended. An error means that it was given up before its answer.
+    /// Look up again when an identical search has ended. An error means that the other search was dropped before its
+    /// answer.
     Wait(oneshot::Receiver<()>),
     /// Ask the directory.
     Bypass,
@@ -91,12 +92,12 @@ pub struct Fetch {
     flight: Option<FlightId>,
     /// `None` once it is clear that the answer is not kept.
     recording: Option<Recording>,
-    /// Its part of the cache's `recorded_bytes`.
+    /// This recording's share of the cache's `recorded_bytes`.
     bytes: usize,
 }
 
 impl Fetch {
-    /// Takes a message before the last one, or its start.
+    /// Records a response message other than the final one, or the start of such a message.
     pub fn add(&mut self, start: &[u8], peek: &Peek) {
         let has_room = self.recording.is_some() && self.reserve(peek.total);
         self.record(|recording| if has_room { recording.add(start, peek) } else { Err(NotCacheable) });
@@ -107,7 +108,7 @@ impl Fetch {
         self.record(|recording| if recording.is_mid_message() { recording.add_rest(piece) } else { Ok(()) });
     }
 
-    /// Takes the last message, and keeps the answer if it may be kept. `now` is the time of the cluster.
+    /// Records the final message, and caches the answer if that is allowed. `now` is the cluster time.
     pub fn finish(mut self, last: &[u8], peek: &Peek, now: Tick) {
         let (config, rule) = (&self.active.rule_set.config, usize::from(self.question.rule));
         let recording = self.recording.take().filter(|_| self.bytes + peek.total <= config.max_answer_bytes as usize);

@@ -128,7 +128,7 @@ fn paging(cookie: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn only_complete_answers_without_secrets_are_kept_and_each_for_its_time() {
+fn only_complete_answers_without_secrets_are_cached_and_each_for_its_ttl() {
     let reference = request::message(1, &ber::element(0x73, &ber::octets("ldap://elsewhere")));
     for (what, entries, last, seconds) in [
         ("found", vec![entry("cn")], done(0, &[]), 60),
@@ -160,7 +160,7 @@ fn later_pages_unknown_controls_and_filters_on_passwords_bypass_the_cache() {
 }
 
 #[test]
-fn a_write_removes_what_it_may_have_changed() {
+fn a_write_removes_the_cached_answers_that_it_may_have_changed() {
     let (modify, person) = (|dn| request::modify(dn, &[]), "uid=a,ou=people,dc=org");
     for (what, search, write, code, stays) in [
         ("inside", usual(), modify("cn=a, OU=Groups,dc=org"), 0, false),
@@ -188,7 +188,7 @@ fn a_write_removes_what_it_may_have_changed() {
 }
 
 #[test]
-fn a_write_without_an_answer_stays_in_doubt_over_a_reload() {
+fn an_unanswered_write_keeps_suspending_caching_across_a_reload() {
     let member = Member::new();
     drop(member.write(&request::modify(GROUPS, &[])));
     member.use_key(2);
@@ -201,7 +201,7 @@ fn a_write_without_an_answer_stays_in_doubt_over_a_reload() {
 }
 
 #[test]
-fn a_flush_of_a_name_removes_its_answers_and_those_about_it() {
+fn flushing_a_name_removes_the_answers_with_that_identity_or_base() {
     for (name, stays) in [("cn=mail, dc=org", false), (GROUPS, false), ("cn=web,dc=org", true)] {
         let member = Member::new();
         assert!(member.keeps(&usual()));
@@ -212,7 +212,7 @@ fn a_flush_of_a_name_removes_its_answers_and_those_about_it() {
 }
 
 #[test]
-fn a_search_waits_only_for_one_that_may_bring_its_answer() {
+fn a_search_waits_only_for_an_identical_search_whose_answer_can_still_be_cached() {
     let member = Member::new();
     let (Lookup::Miss(mut first), Lookup::Wait(mut ended)) = (member.look_up(&usual()), member.look_up(&usual()))
     else {
@@ -231,7 +231,7 @@ fn a_search_waits_only_for_one_that_may_bring_its_answer() {
 }
 
 #[test]
-fn a_new_answer_finds_room_among_used_ones_and_outdated_ones_are_freed() {
+fn a_new_answer_is_cached_even_if_all_others_are_in_use_and_outdated_answers_are_freed() {
     let member = Member::new();
     assert!((0..1_000).all(|number| member.keeps(&search(&format!("a{number}"), &[], &[]))));
     assert!(member.has(&search("a900", &[], &[])) && !member.has(&search("a700", &[], &[])));
@@ -262,7 +262,7 @@ fn an_answer_from_another_member_is_checked_like_a_local_one() {
 }
 
 #[test]
-fn the_wrong_clock_of_a_writer_neither_saves_answers_nor_ends_caching() {
+fn a_peer_write_with_a_wrong_clock_still_removes_answers_and_does_not_disable_caching() {
     for until in [Tick(1), Tick(u64::MAX)] {
         let member = Member::new();
         assert!(member.keeps(&usual()));

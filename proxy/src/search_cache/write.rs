@@ -23,7 +23,7 @@ pub struct Write {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Outcome {
     Refused,
-    /// It is over, and may have changed something.
+    /// The write has ended, and may have changed something.
     Ended,
     Unknown,
 }

@@ -197,7 +197,7 @@ impl Server {
     }
 }
 
-/// Lets the members of the cluster try the reader account's password one after the other. If it is wrong and all tried
+/// Lets the members of the cluster try the service account's password one after the other. If it is wrong and all tried
 /// it at once, they could lock that account.
 fn coordinate_reader(settings: &Settings, shared: &Shared) {
     if let Some(reader) = &settings.targets.reader {

@@ -1,6 +1,6 @@
 //! Asks the directory servers of a changed configuration whether one of them can take over.
 //!
-//! All pods load a change at once, so one typo in `host` would end all logins. The question shares nothing with the
+//! All pods load a change at once, so one typo in `host` would end all logins. This check shares nothing with the
 //! servers in use: no limit, health, metric or cached address.
 //!
 //! The check is the regular health check. However, the service account logs in only if no server passes anonymously, and
@@ -50,12 +50,12 @@ impl Servers {
     }
 }
 
-/// The error has the servers' faults. It quotes no directory, because `/configz` needs no token.
+/// The error describes the servers' faults. It quotes no text from a directory, because `/configz` needs no token.
 pub(super) type Answer = Result<(), String>;
 
 /// Returns as soon as one server has passed a health check.
 pub(super) async fn ask(loaded: &Loaded, active: Servers, present: &Targets, trial: &Trial, shared: &Shared) -> Answer {
-    // A new name replaces no server, so there is nothing to compare. The hostnames must still resolve.
+    // Renaming an upstream replaces no server, so there is nothing to compare. The hostnames must still resolve.
     let replaces_servers = Servers::of(loaded).without_names() != active.without_names();
     let replaced = present.with_unlisted().filter(|_| replaces_servers);
     let question = Question {
@@ -79,7 +79,8 @@ pub(super) async fn ask(loaded: &Loaded, active: Servers, present: &Targets, tri
             Obstacle::ShowsNoEntries { priority, target, view } => hiding.push((priority, target, view)),
         }
     }
-    // One login at a time: if a success elsewhere cancelled a login, its failure would count without being remembered.
+    // One login at a time: if a success elsewhere cancelled a login, the directory would count its failure, but the
+    // proxy would not cache it.
     hiding.sort_by_key(|(priority, target, _)| (*priority, target.name.clone()));
     for (_, target, view) in &hiding {
         let reader = trial.reader(&change, &question.metrics);
@@ -89,7 +90,7 @@ pub(super) async fn ask(loaded: &Loaded, active: Servers, present: &Targets, tri
         let Some(fault) = question.fault_after_login(target, view, reader.as_ref()).await else { return Ok(()) };
         faults.push(format!("{}: {fault}", target.name));
     }
-    // The same text at each attempt, or the operator would write the status again and again.
+    // Sort to get the same text at each attempt. Otherwise, the operator would rewrite the status every time.
     faults.sort();
     faults.truncate(MAX_QUOTED_FAULTS);
     faults.extend(trial.rejection(&change).filter(|_| !hiding.is_empty()));
@@ -99,7 +100,7 @@ pub(super) async fn ask(loaded: &Loaded, active: Servers, present: &Targets, tri
 /// Why a server has not passed the anonymous part of the check.
 enum Obstacle {
     Fault(String),
-    /// It is empty, or hides its entries from anonymous clients.
+    /// The server is empty, or hides its entries from anonymous clients.
     ShowsNoEntries {
         priority: u32,
         target: Arc<Target>,
@@ -147,7 +148,8 @@ impl Question<'_> {
         Err(vec![obstacle])
     }
 
-    /// Returns the view of a server that only the service account can tell from an empty one.
+    /// Checks a server anonymously. Returns its view if only the service account can distinguish it from an empty
+    /// server.
     async fn ask_anonymously(&self, target: &Arc<Target>) -> Result<Option<View>, String> {
         let (root, view) =
             check::inspect(&self.dialer, target, self.present, None, self.limit()).await.map_err(|error| {

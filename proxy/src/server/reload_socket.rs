@@ -69,7 +69,7 @@ async fn answer(mut stream: UnixStream, reloader: Arc<dyn Reload>) -> io::Result
     stream.write_all(&serde_json::to_vec(&report)?).await
 }
 
-/// The client's side.
+/// Requests a reload through the socket. This is the client's side of the exchange.
 pub(crate) fn ask(path: &Path, request: ReloadRequest) -> io::Result<ReloadReport> {
     let exchange = async {
         let mut stream = UnixStream::connect(path).await?;

@@ -33,8 +33,8 @@ pub(super) fn start(shared: &Arc<Shared>, settings: &Arc<ArcSwap<Settings>>, rel
     let discovering_policy =
         survey_rounds::run(targets, circumstances, shared.dialer.clone(), shared.metrics.clone(), tell);
     tokio::spawn(async move {
-        // Join the cluster first. Another member may know that the reader account's password is wrong, and if each
-        // new member tried it again, they could lock that account.
+        // Join the cluster first. Another member may know that the service account's password is wrong, and if each new
+        // member tried it again, they could lock that account.
         if let Some(cluster) = gate.cluster() {
             cluster.joined().await;
         }
@@ -53,9 +53,10 @@ async fn follow_removed_servers(shared: Arc<Shared>, settings: Arc<ArcSwap<Setti
     }
 }
 
-/// Withdraws remembered failures whose passwords may be right after all. An empty replica refuses Alice's right
-/// password, and the cache would go on refusing it after the replica has its data. So does a server whose password backend
-/// is down. And a password change whose answer was lost may have set a password that had failed before.
+/// Withdraws cached failures whose passwords may be correct after all. An empty replica rejects Alice's correct
+/// password, and the cache would keep rejecting it after the replica has its data. The same applies to a server whose
+/// password backend is down. And a password change whose answer was lost may have set a password that had failed
+/// before.
 async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
     let gate = &shared.gate;
     loop {

@@ -56,13 +56,14 @@ impl Session {
         })
     }
 
-    /// Ends the login, and gives back a connection that still has it.
+    /// Ends the login, and returns a connection that is still bound with it to the pool.
     pub(super) fn become_anonymous(&mut self) {
         self.link.become_anonymous(&self.worker.pool, &self.operations);
     }
 
-    /// Gives the connection back before a bind waits for another one, and returns the time limit for waiting. Otherwise
-    /// the waiting binds could hold all connections of the pool, and the bind that they wait for would get none.
+    /// Gives the connection back before a bind waits for another bind, and returns the time limit for waiting.
+    /// Otherwise the waiting binds could hold all connections of the pool, and the bind that they wait for would get
+    /// none.
     pub(super) fn prepare_to_wait(&mut self) -> Duration {
         self.link.declare_server_state(&self.operations);
         // Keep a connection with an unfinished paged search. The pool would close it instead of reusing it, and the
@@ -81,8 +82,8 @@ impl Session {
                 && self.link.could_share().is_some_and(|membership| membership.is_due_to_share(cx))
     }
 
-    /// Returns the end of a bound client that could not keep its connection. The proxy cannot restore the login without
-    /// the password, so the client must bind again.
+    /// Returns how the session ends for a bound client that could not keep its upstream connection. The proxy cannot
+    /// restore the login without the password, so the client must bind again.
     fn end_of_unattached(&self, held: &HeldByClients) -> End {
         self.worker.shared.metrics.pool_queue().timeouts.inc();
         if self.worker.with_settings(|settings| settings.targets.has_room_again(held)) {

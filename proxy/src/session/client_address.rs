@@ -15,7 +15,7 @@ pub struct ClientAddress {
     port: Option<u16>,
     /// The encoded control. Built for the first request that needs it.
     control: Option<Box<[u8]>>,
-    /// LDAPv2 has no controls, and slapd refuses requests that carry one after a bind of version 2.
+    /// LDAPv2 has no controls, and slapd refuses requests that carry one after an LDAPv2 bind.
     speaks_v2: bool,
 }
 
@@ -54,7 +54,7 @@ impl Session {
         if let Some(client) = self.address.as_mut().filter(|client| tells && !client.speaks_v2)
             && let Ok(Some(peek)) = frame::peek_tolerant(request, usize::MAX)
         {
-            // The directory answers a request whose controls cannot be read.
+            // If the request's controls cannot be parsed, forward it unchanged and let the directory answer.
             let _ = edit::put_control(request, &peek, oid::SESSION_TRACKING, client.control(&self.listener.name));
         }
     }

@@ -1,4 +1,4 @@
-//! The client's connection, with the bytes that wait on it in both directions.
+//! The client's connection, with its input and output buffers.
 
 use std::io;
 use std::task::{Context, Poll, ready};
@@ -18,11 +18,11 @@ pub(super) struct ClientSide {
     pub(super) between_messages: Vec<u8>,
     /// While it is set, nothing is written to the client.
     hold: Option<Hold>,
-    /// True from the end of a TLS handshake until the client sends something.
+    /// True from the end of a TLS handshake until the client sends its first data.
     pub(super) is_new_to_tls: bool,
     /// True while the next request waits for the answers to earlier ones, because it needs another connection.
     pub(super) awaits_answers: bool,
-    /// True while the client waits for its answers before it leaves its server.
+    /// True while the session waits for outstanding answers before it moves away from its server.
     pub(super) is_leaving_server: bool,
 }
 
@@ -50,7 +50,7 @@ impl ClientSide {
         &mut self.outbox.waiting
     }
 
-    /// Queues the answers that waited for the end of the directory's message.
+    /// Queues the proxy's own answers that were deferred until the end of the directory's message.
     pub(super) fn end_message(&mut self) {
         let mut answers = std::mem::take(&mut self.between_messages);
         self.queue().append(&mut answers);
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_hold_delays_only_its_own_client() {
+    async fn holding_an_answer_does_not_delay_other_clients() {
         let on_one_event_loop = async {
             let (release, released) = oneshot::channel();
             let mut held = answer(Some(Box::pin(async { released.await.unwrap() }))).await;

@@ -1,4 +1,4 @@
-//! Moves a client that writes from a read-only standby back to the primary.
+//! Moves a client that needs to write from a read-only standby back to the primary.
 //!
 //! An application that opens its connection pool while the primary pauses ends up at the standby. The proxy keeps no
 //! password, so it cannot move a logged-in client. Every write would get a referral until the application reconnects,
@@ -17,7 +17,7 @@ use crate::worker::sessions::Phase;
 /// How long the client must be idle before it is disconnected. It may be following the referral on a second connection,
 /// and would fail that write if its first connection closed meanwhile.
 const IDLE_BEFORE_CLOSE: Duration = Duration::from_secs(1);
-/// A client that never pauses for so long is disconnected between two requests after this time.
+/// A client that is never idle for that long is disconnected between two requests after this time.
 const MAX_WAIT_FOR_IDLE: Duration = Duration::from_secs(5);
 
 impl Session {
@@ -40,8 +40,8 @@ impl Session {
         let Some(since) = self.handle.failing_back_since() else { return false };
         if !self.has_better_server() && !self.choose_as_canary() {
             self.handle.stop_failing_back();
-            // The primary is still away. Keep watching, so that the client leaves as soon as the primary is back, and
-            // not only after another of its writes has failed.
+            // The primary is still unavailable. Keep watching, so that the client leaves as soon as the primary is
+            // back, and not only after another of its writes has failed.
             if self.may_get_better_server() {
                 self.handle.start_failing_back(now);
             }

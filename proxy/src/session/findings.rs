@@ -9,9 +9,10 @@ use crate::upstream::server::addresses::Address;
 
 pub struct Findings {
     pub address: Arc<Address>,
-    /// True if the search tests a standby, so that an empty result is no answer.
+    /// True if the search tests a standby, in which case an empty result is not passed to the client.
     pub is_test: bool,
-    /// True if the search has found more than containers, which an incomplete server has too.
+    /// True if the search has found entries other than containers. Containers prove nothing, because an incomplete
+    /// server has them too.
     pub has_data: bool,
 }
 
@@ -20,7 +21,7 @@ impl Findings {
         Self { address, is_test, has_data: false }
     }
 
-    /// Takes the start of an answer that is not the final one.
+    /// Inspects the start of a non-final response to the search.
     pub fn add(&mut self, message: &[u8], peek: &Peek) {
         if peek.op == op::SEARCH_RESULT_ENTRY && !self.has_data {
             let is_data = |name| !is_container(name) && !self.address.health().is_base(name);

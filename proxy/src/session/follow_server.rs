@@ -1,5 +1,5 @@
-//! Moves a session with a connection of its own away from a server that is down, sick or removed, or back to a better
-//! server.
+//! Moves a session with a connection of its own away from a server that is down, degraded or removed, or back to a
+//! better server.
 //!
 //! An anonymous session just gives its connection back, and gets another with its next request. A logged-in one can
 //! only be disconnected, because the proxy keeps no password with which to log in elsewhere.
@@ -96,7 +96,7 @@ impl Session {
         }
     }
 
-    /// Returns whether the session should leave its server. For a shared connection the group decides that.
+    /// Returns whether the session should leave its server. For a shared connection, the sharing group decides.
     pub(super) fn advice(&self) -> Advice {
         match self.link.attached() {
             Some(Attachment::Own(own, _)) => self.worker.pool.routing.advice(own),

@@ -15,21 +15,21 @@ use crate::upstream::attachment::Attachment;
 use crate::worker::READ_BYTES;
 use crate::worker::request_budget::RequestBudget;
 
-/// An overdue request checks at this interval whether others wait for its room.
+/// How often an overdue request checks whether other requests are waiting for the memory that it has reserved.
 const OVERDUE_RECHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Room for the control with the client's address.
+/// Space for the control that carries the client's address.
 const ADDRESS_CONTROL_BYTES: usize = 512;
 
 pub(super) struct LargeRequest {
     budget: Arc<RequestBudget>,
     room: Room,
-    /// True if the request is to be sent as it lies in the session's buffer.
+    /// True if the request is to be sent directly from the session's buffer.
     is_forwarded: bool,
 }
 
 enum Room {
     Awaited(Pin<Box<dyn Future<Output = Option<OwnedSemaphorePermit>>>>),
-    /// Until the directory's socket has accepted the request.
+    /// The memory is reserved until the directory's socket has accepted the request.
     Reserved {
         _permit: Option<OwnedSemaphorePermit>,
         overdue: Pin<Box<Sleep>>,
@@ -56,7 +56,8 @@ impl Session {
             Box::new(LargeRequest { budget: budget.clone(), room, is_forwarded: false })
         });
         if let Room::Awaited(reservation) = &mut large.room {
-            // The proxy is not reading while it waits for room, so the client's time limit for the rest must not run.
+            // The proxy does not read while it waits for a memory reservation, so the client's deadline for the rest of
+            // the request must not run.
             self.handle.stop_awaiting_rest();
             let permit = ready!(reservation.as_mut().poll(cx));
             let limit = self.worker.with_settings(|settings| settings.config.limits.message_timeout_seconds.duration());
@@ -66,8 +67,8 @@ impl Session {
         Poll::Ready(())
     }
 
-    /// Leaves the queue for room, because the session has stopped reading. If its turn came meanwhile, it would hold
-    /// the room without using it, and other large requests would wait.
+    /// Leaves the queue for a memory reservation, because the session has stopped reading. Otherwise it could get a
+    /// reservation that it does not use, and other large requests would wait.
     pub(super) fn stop_awaiting_room(&mut self) {
         self.large_request.take_if(|large| matches!(large.room, Room::Awaited(_)));
     }
@@ -80,7 +81,8 @@ impl Session {
         true
     }
 
-    /// Gives `buffer` to the connection if it holds a large request that is forwarded. It then holds nothing else.
+    /// Hands `buffer` over to the connection if it holds a large request that is being forwarded. In that case the
+    /// buffer holds nothing else.
     pub(super) fn send_in_place(&mut self, buffer: &mut Vec<u8>) {
         if !self.large_request.as_mut().is_some_and(|large| std::mem::take(&mut large.is_forwarded)) {
             return;
@@ -91,8 +93,8 @@ impl Session {
         }
     }
 
-    /// Gives the room back once the request has left. Returns whether it is still on its way out, so that the next one
-    /// has to wait. Nothing behind a large request is read together with it.
+    /// Releases the memory reservation once the request has been sent. Returns whether the request is still being sent,
+    /// so that the next one has to wait. Data that follows a large request is never read together with it.
     pub(super) fn is_sending_large_request(&mut self) -> bool {
         let has_arrived = self.large_request.is_some() && self.client.unread.is_empty();
         if has_arrived && !self.link.attached().is_some_and(Attachment::is_sending) {
@@ -102,8 +104,9 @@ impl Session {
         has_arrived
     }
 
-    /// Returns whether a large request has had its room for `limits.messageTimeoutSeconds`, and others wait for it. A
-    /// client that announces a large request and sends it very slowly would otherwise block all other large requests.
+    /// Returns whether a large request has held its memory reservation for `limits.messageTimeoutSeconds`, and other
+    /// requests wait for that memory. A client that announces a large request and sends it very slowly would otherwise
+    /// block all other large requests.
     pub(super) fn is_large_request_overdue(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(LargeRequest { budget, room: Room::Reserved { overdue, .. }, .. }) = self.large_request.as_deref_mut()
         else {

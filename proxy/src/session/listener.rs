@@ -34,7 +34,7 @@ pub struct ListenerContext {
 }
 
 impl ListenerContext {
-    /// Completes the TLS handshake of a client, which may take `client_timeout` for its part.
+    /// Completes the TLS handshake with a client. The client has `client_timeout` for its part of the handshake.
     pub async fn accept_tls(
         &self,
         worker: &Worker,

@@ -1,4 +1,4 @@
-//! Tells the access log about the session's operations.
+//! Records the session's operations in the access log.
 //!
 //! The record of a request begins when the session first looks at it. If the request is forwarded, the record moves into
 //! its [`Outstanding`](super::state::Outstanding). Binds and the proxy's own answers end it here.
@@ -18,7 +18,7 @@ use crate::codec::op;
 use crate::config::AuditOperation;
 use crate::net::stream::Transport;
 
-/// What a session remembers for the access log. It has none while the log is off.
+/// A session's state for the access log. It does not exist while the log is disabled.
 pub(super) struct Logging {
     connection: Arc<Connection>,
     /// The identity that the last bind asked for.
@@ -44,7 +44,7 @@ impl Session {
             Box::new(Logging { connection, last_bind: Identity::Unknown, current: None })
         });
         if logging.connection.has_tls != has_tls {
-            // The records from before StartTLS keep their copy.
+            // Records from before StartTLS keep their own copy of the connection's details.
             Arc::make_mut(&mut logging.connection).has_tls = has_tls;
         }
         if logging.current.as_ref().is_some_and(|current| current.is_for(peek.message_id)) {
@@ -95,8 +95,8 @@ impl Session {
         }
     }
 
-    /// Leaves out a bind that was refused from memory. `audit` sums those up, also if a rule in `cache.verdicts` has made
-    /// the proxy remember another result than 49.
+    /// Discards the record of a bind that was rejected from the cache. `audit` summarizes such binds, even if a rule in
+    /// `cache.verdicts` made the proxy cache a result other than 49.
     pub(super) fn discard_record(&mut self) {
         if let Some(record) = self.logging.as_mut().and_then(|logging| logging.current.take()) {
             record.discard();

@@ -65,7 +65,7 @@ pub struct Session {
     worker: Rc<Worker>,
     listener: Arc<ListenerContext>,
     handle: Rc<SessionHandle>,
-    /// Has the application that the listener belonged to at the latest bind.
+    /// Includes the application that the listener belonged to at the latest bind.
     source: Source,
     /// `None` for a client of a unix socket.
     address: Option<ClientAddress>,
@@ -107,7 +107,7 @@ pub enum SessionStep {
 pub enum Next {
     Continue,
     End(End),
-    /// End so that the client can read its last answers, and a notice of disconnection if one is due.
+    /// End the session so that the client can still read its last answers, and a notice of disconnection if one is due.
     Disconnect(End),
 }
 

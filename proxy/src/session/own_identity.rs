@@ -31,7 +31,8 @@ impl Session {
         true
     }
 
-    /// Returns true if the search cache may hold results that a local client got for its address, and this one would not.
+    /// Returns true if the search cache may hold results that a local client got because of its address, and that this
+    /// client would not get.
     pub(super) fn must_not_share_anonymous_results(&self) -> bool {
         self.is_remote() && self.worker.with_settings(|settings| settings.targets.refuses_remote_anonymous())
     }
@@ -46,7 +47,7 @@ fn reads_root_dse(request: &[u8], peek: &Peek) -> bool {
     peek.op == op::SEARCH_REQUEST && is_harmless(request, peek) && breadth::is_root_dse(&request[peek.op_offset..])
 }
 
-/// Returns true for the rootDSE, "Who am I?", and a cancel.
+/// Returns true for requests that need no access rights: reading the rootDSE, "Who am I?", and a cancel.
 fn needs_no_access(request: &[u8], peek: &Peek) -> bool {
     match peek.op {
         op::SEARCH_REQUEST => breadth::is_root_dse(&request[peek.op_offset..]),

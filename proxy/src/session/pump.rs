@@ -25,7 +25,7 @@ use crate::worker::{READ_BYTES, Scratch};
 /// After this many bytes of requests, the session yields to the other sessions of its worker, so that a client that
 /// pipelines cannot starve them. It is the size of 800 short binds, which take a millisecond.
 const FAIRNESS_BUDGET_BYTES: usize = 16 * 1024;
-/// Answers are only passed on, so this many of their bytes take as long as one byte of a request.
+/// Answers are only relayed, so this many answer bytes cost as much time as one request byte.
 const ANSWER_BYTES_PER_REQUEST_BYTE: usize = 16;
 /// A read from the directory may always take this many bytes, however much is buffered for an anonymous client.
 const MIN_ANSWER_BYTES: usize = 4 * 1024;
@@ -127,8 +127,8 @@ impl Session {
         let is_unauthenticated = self.link.login().is_unauthenticated();
         let Some(mut attached) = self.link.traffic() else { return Poll::Pending };
         let end = if is_unauthenticated {
-            // A client without a login may make the proxy buffer only about one read buffer in all. Answers that its
-            // socket does not accept are buffered too, so read only as much as its buffered requests leave.
+            // An unauthenticated client may make the proxy buffer only about one read buffer in total. Answers that its
+            // socket does not accept are buffered too, so subtract its buffered requests from the size of the read.
             let requests = self.client.unread.len() + attached.queued_len();
             READ_BYTES.saturating_sub(requests).max(attached.held_len() + MIN_ANSWER_BYTES)
         } else {
@@ -151,7 +151,7 @@ impl Session {
         Poll::Ready(lost.map_or(Ok(received), |lost| Err(SessionStep::UpstreamLost(lost))))
     }
 
-    /// Reads answers while a bind waits for outstanding operations. `None` means that it can be called again.
+    /// Reads answers while a bind waits for outstanding operations. `None` means that the function can be called again.
     pub(super) fn poll_answers_only(
         &mut self,
         cx: &mut Context<'_>,
@@ -194,7 +194,7 @@ impl Session {
         }
         let large = self.large_request_length();
         let room = match large {
-            // It is complete, and waits for the answers to earlier requests.
+            // The request is complete, and waits for the answers to earlier requests.
             Some(total) if self.client.unread.len() >= total => return Poll::Pending,
             Some(total) => {
                 ready!(self.poll_room_for(cx, total));
@@ -295,8 +295,9 @@ impl Session {
             Some(_) | None => None,
         };
         self.client.send(cx, to_client);
-        // The step comes before the lost connection: its request, such as a bind, may be out of the buffer already, and
-        // would never be answered. The loss is noticed again at the next use of the connection.
+        // Return the step in preference to the lost connection: the step's request, such as a bind, may have been
+        // removed from the buffer already, and would never be answered. The loss is noticed again at the next use of
+        // the connection.
         match (taken.step, lost) {
             (Some(step), _) => Err(step),
             (None, Some(error)) => Err(SessionStep::UpstreamLost(error.to_string())),

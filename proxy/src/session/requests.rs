@@ -25,7 +25,7 @@ use crate::worker::sessions::Command;
 
 #[derive(Debug)]
 pub(super) struct Taken {
-    /// Number of bytes that are processed.
+    /// The number of bytes that were processed.
     pub(super) bytes: usize,
     /// Set if processing stopped because something must be done first, or because the session ends.
     pub(super) step: Option<SessionStep>,
@@ -33,7 +33,7 @@ pub(super) struct Taken {
     pub(super) saw_bind: bool,
 }
 
-/// The start of a pass. The clock is read once, for decisions and for measurements.
+/// The time at which a pass started. The clock is read once, for decisions and for measurements.
 #[derive(Clone, Copy)]
 struct Moment {
     began: Precise,
@@ -46,7 +46,7 @@ pub(super) enum Handled {
     Waits,
     /// The request stays in the buffer, because this step must handle it or prepare for it.
     Needs(SessionStep),
-    /// The request is taken out of the buffer, and this step comes before the next one.
+    /// The request is removed from the buffer, and this step must run before the next request is processed.
     Ends(SessionStep),
 }
 
@@ -66,7 +66,8 @@ impl Session {
         let (configured, max_pipelined, has_access_log) = self.worker.with_settings(|settings| {
             (settings.max_message_bytes, settings.max_pipelined, !settings.logged_operations().is_empty())
         });
-        // A session goes on noting its binds when a reload turns the log off, because the next may turn it on again.
+        // A session keeps recording its binds when a reload disables the access log, because the next reload may enable
+        // it again.
         let is_recorded = has_access_log || self.logging.is_some();
         let limit = if self.link.login().is_unauthenticated() {
             configured.min(MAX_UNAUTHENTICATED_MESSAGE_BYTES)
@@ -112,7 +113,7 @@ impl Session {
         Taken { bytes: at, step: None, saw_bind }
     }
 
-    // As a call of its own it makes every search half a percent more expensive.
+    // Without inlining, this function makes every search half a percent more expensive.
     #[inline(always)]
     fn take_request(
         &mut self,
@@ -196,7 +197,8 @@ impl Session {
             // The operations finish or are abandoned before the bind is processed (RFC 4511 section 4.2.1).
             return Handled::Needs(SessionStep::FinishOutstanding);
         }
-        // An application keeps its connections for days, and a reload may have named it meanwhile.
+        // An application keeps its connections for days, and a reload may have defined it as a named application
+        // meanwhile.
         let application = self.worker.with_settings(|it| it.applications.of_listener(self.listener.position?));
         self.source = self.source.with_application(application);
         let parsed = bind_request::parse(request, peek).ok();

@@ -13,16 +13,16 @@ use crate::codec::{extended, oid, op, result};
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
 use crate::refusal::Refusal;
 
-/// Size limit of an answer that is held back until it is complete, because its result code matters, as that of a
-/// password change does. If a longer answer arrives in parts, its code may be unreadable, and it then counts as a
-/// success. If that is wrong, the directory sees one more failed bind. The opposite mistake would leave Alice's new
-/// password remembered as wrong.
+/// Size limit of an answer that is buffered until it is complete because its result code matters, as for a password
+/// change. If a longer answer arrives in parts, its code may be unreadable, and it then counts as a success. If it was
+/// really a failure, the directory sees one more failed bind. The opposite mistake would leave the user's new password
+/// cached as known-bad.
 const MAX_HELD_ANSWER_BYTES: usize = 16 * 1024;
 
 impl Session {
     /// Processes the answers in `bytes`, the last of which may be incomplete. Bytes for the client are appended to
     /// `to_client`, or stay in `bytes` and are returned as a range, which saves copying them. The start of an answer
-    /// that needs more bytes for a decision is held back.
+    /// that needs more bytes for a decision is buffered.
     pub(super) fn take_answers(&mut self, bytes: &[u8], to_client: &mut Vec<u8>) -> PassedOn {
         let now = self.worker.now();
         let mut tally = Tally::default();
@@ -160,7 +160,7 @@ impl Session {
         let Some(operation) = self.operations.find_mut(peek.message_id) else {
             let Some(mut attached) = self.link.traffic() else { return Passing::Drop };
             if attached.expects_strays() {
-                // It may be a late answer to an abandoned operation, and the client expects those.
+                // This may be a late answer to an abandoned operation, which the client must expect.
                 return Passing::Pass;
             }
             attached.target().metrics.unexpected.inc();
@@ -212,8 +212,8 @@ pub(super) struct PassedOn {
     pub(super) lost: Option<String>,
 }
 
-/// A group of equal final answers from one read. Counting each answer separately costs more than passing it on, and
-/// with sixteen requests in flight a read brings many.
+/// A group of identical final answers from one read. Counting each answer separately costs more than passing it on, and
+/// with sixteen requests in flight one read returns many answers.
 #[derive(Default)]
 struct Tally {
     key: Option<AnswerKey>,

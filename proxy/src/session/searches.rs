@@ -1,4 +1,5 @@
-//! Answers searches from the search cache, and shows it the answers and the writes that pass through the session.
+//! Answers searches from the search cache, and informs that cache of the answers and writes that pass through the
+//! session.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -25,7 +26,7 @@ use crate::refusal::End;
 use crate::search_cache::{Coalescing, Lookup, Wanted, Write};
 use crate::upstream::attachment::Attachment;
 
-/// What a session remembers for the search cache.
+/// A session's state for the search cache.
 #[derive(Default)]
 pub(super) struct Searches {
     /// The deadline for waiting for an identical search. Set once the next search has begun to wait.
@@ -81,7 +82,8 @@ impl Session {
         };
         let outstanding = self.operations.len();
         let handled = self.forward(request, peek, OnSuccess::Nothing, now, to_upstream);
-        // Count the search only if it was forwarded. If not, it comes here again once the session has a connection.
+        // Count the search only if it was forwarded. Otherwise, it is processed here again once the session has a
+        // connection.
         if self.operations.len() > outstanding {
             wanted.count(result);
             self.searches.waits_until = None;
@@ -103,11 +105,13 @@ impl Session {
     fn identity(&self) -> Identity<'_> {
         match self.link.login() {
             Login::Anonymous if self.must_not_share_anonymous_results() => Identity::Uncertain,
-            // After a failed bind or one of LDAPv2, the connection may answer unlike other anonymous ones.
+            // After a failed bind or an LDAPv2 bind, the connection may return different results than other anonymous
+            // connections.
             Login::Anonymous if self.link.attached().is_none_or(Attachment::is_anonymous) => Identity::Anonymous,
             Login::Bound(name) if !self.searches.login_is_unchecked => {
-                // Active Directory fixes a connection's rights at its login. After Alice is removed from a group, her
-                // old connection still sees what the group may see, and must not fill the cache for her new logins.
+                // Active Directory determines a connection's rights once, at its login. After Alice is removed from a
+                // group, her old connection still sees what the group may see, and must not fill the cache for her new
+                // logins.
                 let fixes_rights = |attached: &Attachment| attached.target().state.root_dse.may_be_active_directory();
                 if self.link.attached().is_none_or(fixes_rights) {
                     Identity::BoundAt(name, self.searches.logged_in)
@@ -160,14 +164,14 @@ impl Session {
         Next::Continue
     }
 
-    /// Follows the request that was just forwarded, if it may change the directory.
+    /// Tracks the request that was just forwarded, if it may change the directory.
     pub(super) fn watch_write(&mut self, request: &[u8], peek: &Peek) {
         if let Some(write) = Write::of(&self.worker.shared.searches, request, peek) {
             self.operations.watch_last(Watched::Write(write));
         }
     }
 
-    /// Takes the final answer to an operation with the tag `request`, before the client gets it.
+    /// Handles the final answer to an operation with the tag `request`, before the client gets it.
     pub(super) fn finish_watched(
         &mut self,
         watched: Watched,
@@ -177,7 +181,7 @@ impl Session {
         now: ProcessTick,
     ) {
         match watched {
-            // An empty replica finds nobody. If its answer were cached, clients of healthy servers would get it too.
+            // An empty replica finds no users. If its answer were cached, clients of healthy servers would get it too.
             Watched::Search(_) if self.link.attached().is_some_and(|it| it.address().lacks_entries()) => {}
             Watched::Search(fetch) => fetch.finish(answer, peek, self.worker.shared.gate.time().of(now)),
             Watched::Write(write) => {

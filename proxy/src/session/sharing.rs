@@ -1,4 +1,4 @@
-//! Decides which requests may use a connection together with those of other clients. Pure.
+//! Decides which requests may use a connection together with those of other clients. Does no I/O.
 
 use crate::codec::frame::Peek;
 use crate::codec::{breadth, edit, element, extended, oid, op, well_formed};
@@ -10,9 +10,11 @@ use crate::worker::READ_BYTES;
 pub enum Class {
     /// On any connection with the same identity.
     Shared,
-    /// A paged search: the same, but only one client at a time pages on a connection.
+    /// A paged search. It may use any connection with the same identity, but only one client at a time pages on a
+    /// connection.
     Paged,
-    /// The directory ties its effect to the connection, or the proxy does not know it.
+    /// Needs a connection of its own: the directory ties the request's effect to the connection, or the proxy does not
+    /// know the request.
     Own(OwnReason),
 }
 

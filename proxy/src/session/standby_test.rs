@@ -18,11 +18,11 @@ use crate::metrics::UpstreamResult;
 use crate::refusal::Unanswered;
 use crate::upstream::health::address::Observation;
 
-/// A client that gives up sooner says nothing about the server.
+/// A client that gives up sooner than this is no evidence that the server is slow.
 const MIN_WAIT_OF_CLIENT: Duration = Duration::from_secs(1);
 
 impl Session {
-    /// Follows the request that was just forwarded, if it is a search at a server that is not healthy.
+    /// Tracks the request that was just forwarded, if it is a search at a server that is not healthy.
     #[inline]
     pub(super) fn observe_search(&mut self, request: &[u8], peek: &Peek) {
         let Some(address) = self.link.attached().map(|attached| attached.address()) else { return };
@@ -78,8 +78,9 @@ impl Session {
         Next::Continue
     }
 
-    /// Reports the outstanding requests if the client gives them up, or if they have waited for `requestTimeoutSeconds`. A
-    /// primary that is too slow for the checks may still be fast enough for its clients, and then keeps them.
+    /// Reports the outstanding requests as slow if the client gives up on them, or if they have waited for
+    /// `requestTimeoutSeconds`. A primary that is too slow for the health checks may still be fast enough for its
+    /// clients, and then stays in use.
     pub(super) fn report_slow_requests(&self, is_given_up: bool) {
         let Some((since, attached)) = self.operations.waiting_since().zip(self.link.attached()) else { return };
         let now = self.worker.now();
@@ -90,7 +91,7 @@ impl Session {
     }
 
     /// Returns true if a request has waited since `since` for a primary whose standby is due for a test. If all clients
-    /// waited there, none would send that test.
+    /// waited at the primary, none would send the search that tests the standby.
     pub(super) fn waits_beside_untested_standby(&self, since: ProcessTick) -> bool {
         let now = self.worker.now();
         self.link.login().is_anonymous()

@@ -31,7 +31,7 @@ pub struct Observers {
 }
 
 impl Observers {
-    /// Takes the start of an answer that is not the final one.
+    /// Inspects the start of a non-final response.
     pub fn add(&mut self, message: &[u8], peek: &Peek) {
         if let Some(Watched::Search(fetch)) = &mut self.watched {
             fetch.add(message, peek);
@@ -102,28 +102,28 @@ impl Operations {
     /// Returns true if the answers to a new request with this message ID could be mixed up with those to another one.
     ///
     /// A client could send two different searches with the ID 5, and the search cache would store the entries of one as
-    /// the answer to the other. Or it could give a write the ID of a request that fails, so that the cache takes the
-    /// write for refused and keeps the old data.
+    /// the answer to the other. Or it could give a write the ID of a request that fails, so that the cache treats the
+    /// write as rejected and keeps the old data.
     pub fn is_ambiguous(&self, message_id: u32) -> bool {
         message_id <= self.highest_given_up
             || message_id <= self.highest_started && self.list.iter().any(|other| other.message_id == message_id)
     }
 
-    /// Lets the search cache follow the operation that was just started, if its answers can be recognised.
+    /// Lets the search cache track the operation that was just started, if its answers can be recognized.
     pub fn watch_last(&mut self, watched: Watched) {
         if let Some(last) = self.list.back_mut().filter(|_| !self.last_is_ambiguous) {
             last.observers.get_or_insert_default().watched = Some(watched);
         }
     }
 
-    /// Lets the access log follow the operation that was just started.
+    /// Lets the access log track the operation that was just started.
     pub fn log_last(&mut self, record: Pending) {
         if let Some(last) = self.list.back_mut() {
             last.observers.get_or_insert_default().record = Some(record);
         }
     }
 
-    /// Notes what the search that was just started finds.
+    /// Starts recording the findings of the search that was just started.
     pub fn observe_last(&mut self, findings: Findings) {
         if let Some(last) = self.list.back_mut() {
             last.observers.get_or_insert_default().findings = Some(findings);
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reused_message_id_finishes_the_oldest_first() {
+    fn a_reused_message_id_finishes_the_oldest_operation_first() {
         let mut operations = Operations::default();
         operations.start(operation(5, op::SEARCH_REQUEST, 1));
         operations.start(operation(5, op::COMPARE_REQUEST, 2));

@@ -53,7 +53,8 @@ impl Session {
         }
     }
 
-    /// The proxy cannot see requests here. But if bytes have passed since the server fell silent, they were the client's.
+    /// Returns true if the client has sent data that will get no answer. The proxy cannot see requests in a tunnel, but
+    /// any bytes that have passed since the server stopped responding came from the client.
     fn has_sent_in_vain(&self) -> bool {
         let (now, sent) = (self.worker.now(), self.handle.last_activity());
         self.link.attached().is_some_and(|it| it.address().silence(now) > now.since(sent) + IDLE_AFTER_SILENCE)
@@ -71,7 +72,7 @@ impl Session {
         }
         self.announce_sealed(announced);
         let Some(mut attached) = self.link.traffic() else { return Poll::Ready(Err(LOST)) };
-        // Messages from before the security layer may still wait for the sockets.
+        // Messages from before the security layer was installed may still be waiting to be written to the sockets.
         let client_is_ready = self.client.poll_flush(cx).map_err(|_| End::Client)?.is_ready();
         let directory_is_ready = attached.poll_flush(cx).map_err(|_| LOST)?.is_ready();
         if client_is_ready && directory_is_ready {

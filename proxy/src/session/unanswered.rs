@@ -10,10 +10,10 @@ use crate::metrics::{Operation, RequestResult, UpstreamResult};
 use crate::refusal::{Closing, End, Unanswered};
 use crate::upstream::health::address::Observation;
 
-/// While the port is open, a client that gets no answer keeps its connection for at least this long. Dovecot reconnects
-/// without a pause, and would do so hundreds of times a second.
+/// While the proxy's port is open, a client that gets no answer keeps its connection for at least this long. Dovecot
+/// reconnects without a pause, and would do so hundreds of times a second.
 const MIN_CONNECTION_AGE: Duration = Duration::from_secs(1);
-/// How long a client waits for the decision whether the port closes.
+/// How long a client waits for the proxy to decide whether it closes its listening port.
 const DECISION_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Session {
@@ -40,8 +40,9 @@ impl Session {
         }
     }
 
-    /// Reports a request that has waited since `since`. Returns true if the port is closed, and the request will get no
-    /// answer. Its client would otherwise wait until TCP gives up, although its next address may work.
+    /// Reports a request that has waited since `since`. Returns true if the proxy's listening port is closed and the
+    /// request will get no answer. Its client would otherwise wait until TCP gives up, although its next address may
+    /// work.
     pub(super) fn waits_in_vain(&self, since: ProcessTick) -> bool {
         let Some(attached) = self.link.attached().filter(|it| it.address().health().has_recent_failure()) else {
             return false;
@@ -52,7 +53,7 @@ impl Session {
             && attached.address().has_lost_request(since, self.worker.now())
     }
 
-    /// Waits until the client may see its connection end.
+    /// Waits until the client's connection may be closed.
     ///
     /// libldap tries its next address only if it cannot connect, and many applications reconnect only once. So if no
     /// server can be reached, the port must close first.

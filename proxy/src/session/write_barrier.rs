@@ -1,7 +1,7 @@
-//! Holds answers back until the other members of the cluster know of a password change or another write.
+//! Delays answers until the other members of the cluster know of a password change or another write.
 //!
-//! Otherwise a client could see the success and log in at another member at once. That member would refuse the new
-//! password if it was wrong there before, or answer a search as before the write.
+//! Otherwise a client could see the success and log in at another member at once. That member would reject the new
+//! password if it had cached it as known-bad, or answer a search with data from before the write.
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::Session;
 use crate::worker::settings::await_purge;
 
-/// Time limit for holding answers back.
+/// Time limit for delaying answers.
 const MAX_HOLD_TIME: Duration = Duration::from_millis(50);
 
 /// Resolves when the answers may be sent.
@@ -22,9 +22,9 @@ impl Session {
         self.hold_answers_and(async {});
     }
 
-    /// Like [`Self::hold_answers`], and then until the purge that was just made no longer voids new failures. A purge
-    /// is stamped slightly ahead, so a wrong password that the client sent right after its answer would not be
-    /// remembered.
+    /// Like [`Self::hold_answers`], but also waits until the purge that was just made no longer invalidates new
+    /// failures. A purge has a timestamp slightly in the future, so an incorrect password that the client sent right
+    /// after its answer would not be cached.
     pub(super) fn hold_answers_after_purge(&mut self) {
         self.hold_answers_and(await_purge());
     }

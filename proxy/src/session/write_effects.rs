@@ -1,4 +1,4 @@
-//! What a write means for the negative cache, and when: at its answer, or at the commit of its transaction.
+//! Determines how a write affects the negative cache, and when: at its answer, or at the commit of its transaction.
 
 use std::collections::VecDeque;
 
@@ -9,8 +9,8 @@ use crate::codec::{code, extended, oid, op, transaction};
 use crate::gate::{Gate, PasswordChange};
 use crate::upstream::server::route::Progress;
 
-/// The most writes of one session that wait for a commit. An older password change is then followed like one whose answer
-/// was lost.
+/// The maximum number of a session's writes that wait for a commit. Beyond it, an older password change is treated like
+/// one whose answer was lost.
 const MAX_UNCOMMITTED: usize = 1024;
 /// The directory chooses the identifier of a transaction, but a client can send any.
 const MAX_IDENTIFIER_BYTES: usize = 64;
@@ -19,7 +19,7 @@ const MAX_IDENTIFIER_BYTES: usize = 64;
 pub enum OnSuccess {
     Nothing,
     PasswordSet(Box<PasswordChange>),
-    /// The name is unlocked, or gets an account, so a password that was rejected before may be right now.
+    /// The account is unlocked or created, so a password that was rejected before may be correct now.
     CredentialChanged(Box<[u8]>),
     /// The write is part of a transaction, so its success only means that the directory has queued it.
     AtCommit(Box<Uncommitted>),
@@ -37,8 +37,9 @@ pub struct Uncommitted {
 
 /// The writes of a session that wait for the end of their transactions (RFC 5805).
 ///
-/// A script sets Alice's password in a transaction, and she tries it before the commit. The directory refuses it, and
-/// the proxy remembers that. So her failures must be forgotten at the commit, and not at the answer to the write.
+/// Suppose a script sets Alice's password in a transaction, and she tries it before the commit. The directory rejects
+/// it, and the proxy caches that failure. So her failures must be cleared at the commit, not at the answer to the
+/// write.
 #[derive(Default)]
 pub struct Transactions {
     writes: VecDeque<Uncommitted>,
@@ -82,7 +83,7 @@ impl OnSuccess {
         }
     }
 
-    /// Applies the effect, and returns whether failures were forgotten. An unreadable result counts as a success.
+    /// Applies the effect, and returns whether cached failures were cleared. An unreadable result counts as a success.
     pub(super) fn answered(self, result: Option<u32>, open: &mut Transactions, gate: &Gate, now: ProcessTick) -> bool {
         let is_success = result.is_none_or(|result| result == code::SUCCESS);
         match self {

@@ -1,4 +1,4 @@
-//! Gives the statistics of a member that leaves to one that stays.
+//! Hands the statistics of a leaving member over to a remaining member, called the heir.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,8 @@ use crate::gate::Parcel;
 const POLL: Duration = Duration::from_millis(50);
 
 impl Statistics {
-    /// Takes at most `limit`. What has not arrived by then is lost, and the other members show the gap.
+    /// Hands the statistics over within `limit`. Whatever has not arrived by then is lost, and the other members report
+    /// the gap.
     pub(crate) async fn hand_over(self: &Arc<Self>, limit: Duration) {
         let Some(cluster) = self.gate.cluster() else { return };
         if self.joined_peers().is_empty() {
@@ -50,7 +51,7 @@ impl Statistics {
         if let Some(request) = self.gate.saved_counts_id().map(Request::WereCountsHandedOver) {
             replies = join_all(self.peers().iter().map(|peer| self.ask(peer, &request))).await;
         }
-        // The file still says that its counts are final.
+        // The state file still marks its counts as final, so it must be written again.
         if self.gate.restore_counts(replies.contains(&Some(Reply::Yes))) {
             self.gate.mark_dirty();
         }
@@ -60,8 +61,8 @@ impl Statistics {
         join_all(self.peers().iter().map(|peer| self.ask(peer, news))).await;
     }
 
-    /// A member announces its handover only to those that it is connected to. Without this inquiry, a member that was
-    /// joining at that moment would take it for a crash, and report a gap in complete statistics.
+    /// A member announces its handover only to the members that it is connected to. Without this inquiry, a member that
+    /// was joining at that moment would mistake the departure for a crash, and report a gap in complete statistics.
     pub(super) fn inquire_about_absent_members(self: &Arc<Self>) {
         let Some(absent) = self.gate.begin_handover_inquiry() else { return };
         for peer in self.peers() {
@@ -83,7 +84,7 @@ impl Statistics {
         }
     }
 
-    /// Returns true if every parcel was taken.
+    /// Sends the statistics in parts (parcels). Returns true if every parcel was accepted.
     async fn send_parcels(&self) -> bool {
         self.state.lock().is_leaving = true;
         let Some(mut heir) = self.find_heir().await else { return false };
@@ -97,9 +98,10 @@ impl Statistics {
                     next += 1;
                     continue;
                 }
-                // The heir leaves too, and passes on what it has taken so far.
+                // The receiving member is leaving too, and hands over what it has accepted so far.
                 Some(_) => {}
-                // A member that hangs may still take the parcel when it wakes up. Sent to another, it would count twice.
+                // An unresponsive member may still accept the parcel when it recovers. If the parcel were also sent to
+                // another member, it would count twice.
                 None => {
                     next += 1;
                     is_complete = false;
@@ -118,7 +120,8 @@ impl Statistics {
         is_complete
     }
 
-    /// Counts without a reply stay here too. If the heir has taken them after all, their ID shows that at the next start.
+    /// Counts that get no reply are also kept by this member. If the receiving member has accepted them after all,
+    /// their ID shows that at the next start.
     async fn deliver(&self, heir: &Peer, request: &Request) -> Option<Reply> {
         let Request::Parcel(parcel @ Parcel::Counts(..)) = request else { return self.ask(heir, request).await };
         let Some(reply) = self.exchange(heir, &Request::Counts(parcel.clone(), self.gate.counts_id())).await else {
@@ -132,7 +135,7 @@ impl Statistics {
         }
     }
 
-    /// Returns the member that agrees first, which is never one that hangs.
+    /// Returns the first member that agrees to take the statistics, so an unresponsive member is never chosen.
     async fn find_heir(&self) -> Option<Peer> {
         let peers = self.joined_peers();
         if peers.is_empty() {

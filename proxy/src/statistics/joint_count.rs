@@ -1,4 +1,4 @@
-//! Exchanges the binds from which the members count prevented lockouts together.
+//! Exchanges the binds that the members need to count prevented lockouts across the cluster.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ impl Statistics {
     async fn tell(self: Arc<Self>, peer: Peer, notices: Arc<[Notice]>) {
         for part in notices.chunks(NOTICES_PER_MESSAGE) {
             if self.ask(&peer, &Request::Binds(part.to_vec())).await.is_none() {
-                // A member that has ended meanwhile misses nothing.
+                // If the member has exited meanwhile, it does not need the notices.
                 if self.peers().iter().any(|now| now.run == peer.run && now.phase == MemberPhase::Joined) {
                     self.gate.joint_lockouts().note_dropped(self.gate.time().now());
                 }
@@ -51,7 +51,8 @@ impl Statistics {
         }
     }
 
-    /// The unsettled binds come first, so that none slips into the other member's table between the two.
+    /// Copies the peer's unsettled binds before its table, so that no bind is missed by moving into the table between
+    /// the two steps.
     async fn copy_table(&self, peer: &Peer) -> Option<()> {
         let joint = self.gate.joint_lockouts();
         let mut after = None;

@@ -1,7 +1,7 @@
-//! Lets one member search for locked accounts, so that each lock makes one audit event.
+//! Lets one member search for locked accounts, so that each lockout produces one audit event.
 //!
-//! The duty stays with the member that knows which locks were reported, and passes to its heir. If nobody has it, the member
-//! with the first name takes it, and reports all locks that it finds.
+//! The task stays with the member that knows which lockouts were reported, and passes to its successor when it leaves.
+//! If no member has the task, the member whose name sorts first takes it, and reports all lockouts that it finds.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use super::message::{LockedPerson, Reply, Request};
 
 const LOCKS_PER_MESSAGE: usize = 100;
 
-/// The owners of the accounts that were locked at the last search, by DN.
+/// The users whose accounts were locked at the last search, by DN.
 #[derive(Debug, Default)]
 pub(super) struct ReportedLocks(BTreeMap<String, Person>);
 
@@ -25,10 +25,10 @@ pub(crate) struct LockChanges {
 }
 
 impl Statistics {
-    /// Returns true if it is this member's duty to search.
+    /// Returns true if this member is responsible for searching for locked accounts.
     pub(crate) async fn claim_lock_watch(&self, own_name: &str) -> bool {
         let peers = self.gate.cluster().map(|cluster| cluster.peers()).unwrap_or_default();
-        // The list of a member that leaves may be on its way.
+        // A leaving member may be about to hand over its list of reported lockouts.
         if peers.iter().any(|peer| peer.phase == MemberPhase::Leaving) {
             return false;
         }
@@ -38,7 +38,8 @@ impl Statistics {
         let mut watchers = asked.iter().zip(&replies).filter(|(_, reply)| **reply == Some(Reply::Yes));
         let is_first = peers.iter().all(|peer| peer.name.as_str() >= own_name);
         if watchers.any(|(peer, _)| peer.name.as_str() < own_name) {
-            // Each side of a partition has had its own.
+            // After a network partition, each side has its own searching member. The one whose name sorts first keeps
+            // the task.
             state.reported_locks = None;
         } else if is_first && !state.is_leaving && replies.iter().all(|reply| *reply == Some(Reply::No)) {
             state.reported_locks.get_or_insert_default();
@@ -46,12 +47,12 @@ impl Statistics {
         state.reported_locks.is_some()
     }
 
-    /// Leaves the duty to a member that writes audit events.
+    /// Gives up the search for locked accounts, so that a member that writes audit events can take it.
     pub(crate) fn resign_lock_watch(&self) {
         self.state.lock().reported_locks = None;
     }
 
-    /// Returns nothing if the duty has passed on during the search.
+    /// Returns nothing if another member took over the task during the search.
     pub(crate) fn note_locks(&self, found: LockedAccounts) -> LockChanges {
         self.state.lock().reported_locks.as_mut().map(|reported| reported.update(found)).unwrap_or_default()
     }
@@ -86,7 +87,7 @@ impl ReportedLocks {
                 changes.locked.push(account);
             }
         }
-        // An account that is missing in a shortened list may still be locked.
+        // An account that is missing from a truncated list may still be locked.
         if truncated {
             self.0.append(&mut earlier);
         }

@@ -1,4 +1,4 @@
-//! The messages about statistics. They travel as queries, in the format of postcard.
+//! The messages about statistics. They are sent as cluster queries, encoded with postcard.
 //!
 //! That format has no field names. So variants may be added at the end, but a change to any type within them needs a new
 //! bit beside [`FEATURES`](bindproxy_core::cluster::message::FEATURES).
@@ -22,12 +22,12 @@ pub(super) enum Request {
     Snapshot {
         first: usize,
     },
-    /// Asks whether the member would take parcels.
+    /// Asks whether the member is staying, and so would accept handed-over statistics.
     Stays,
     Parcel(Parcel),
-    /// Passes on the search for locked accounts, with those that were reported.
+    /// Hands over the search for locked accounts, with the accounts that were already reported.
     Locks(Vec<LockedPerson>),
-    /// All parcels of this run have been taken.
+    /// The member process with this ID has handed over all of its statistics.
     HandedOver(NodeId),
     /// Asks whether the member searches for locked accounts.
     WatchesLocks,
@@ -35,13 +35,13 @@ pub(super) enum Request {
     ShadowAge,
     /// Passes on the runs that are known to have handed over.
     HandedOverRuns(Vec<NodeId>),
-    /// Asks which of these runs have handed over.
+    /// Asks which of these member processes have handed over their statistics.
     WhichHandedOver(Vec<NodeId>),
     /// Releases up to 0.9.0 do not know this and the next two requests.
     HandedOverCounts(HandedOverCounts),
-    /// Asks whether the counts in a state file are already with some member.
+    /// Asks whether the counts in a state file were already handed over to some member.
     WereCountsHandedOver(CountsId),
-    /// The parcel with the counts. The heir notes their ID in the same step as it takes them.
+    /// The parcel with the counts. The receiving member records their ID in the same step in which it accepts them.
     Counts(Parcel, CountsId),
 }
 
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_of_every_message_stay_the_same() {
+    fn the_encoding_of_every_message_is_stable() {
         let messages: (Vec<Request>, Vec<Reply>) = serde_json::from_value(json!([requests(), replies()])).unwrap();
         let bytes = encoded(&messages);
         assert_eq!(decoded(&bytes), Some(messages));
@@ -134,12 +134,12 @@ mod tests {
     }
 
     #[test]
-    fn the_question_about_shadow_mode_keeps_its_bytes() {
+    fn the_encoding_of_the_shadow_age_request_is_stable() {
         assert_eq!(encoded(&(Request::ShadowAge, Reply::ShadowAge(Age(5)))), [MARK, 8, 4, 5]);
     }
 
     #[test]
-    fn the_messages_about_missed_handovers_keep_their_bytes() {
+    fn the_encoding_of_the_messages_about_missed_handovers_is_stable() {
         let runs = || vec![NodeId(7)];
         let messages =
             (Request::HandedOverRuns(runs()), Request::WhichHandedOver(runs()), Reply::HandedOverRuns(runs()));

@@ -1,4 +1,4 @@
-//! What members tell each other for the reports and the audit events. No decision about a bind depends on it.
+//! The data that members exchange for the reports and the audit events. No decision about a bind depends on it.
 
 mod hand_over;
 mod joint_count;
@@ -17,7 +17,7 @@ use self::message::{Reply, Request};
 use crate::cluster::roster::Peer;
 use crate::gate::Gate;
 
-/// A member that takes longer to answer is taken to hang.
+/// A member that takes longer to reply is considered unresponsive.
 const REPLY_LIMIT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Statistics {
@@ -27,7 +27,7 @@ pub(crate) struct Statistics {
 
 #[derive(Default)]
 struct State {
-    /// From then on, what this member inherited would be lost with it.
+    /// Once this member is leaving, any statistics that it accepted from others would be lost with it.
     is_leaving: bool,
     /// `Some` at the one member that searches for locked accounts.
     reported_locks: Option<ReportedLocks>,

@@ -18,8 +18,8 @@ impl Statistics {
     }
 }
 
-/// Returns `None` if no member has replied. The week then begins anew, because a guess could give the signal to enforce
-/// after an hour of shadow mode.
+/// Returns `None` if no member has replied. The week in shadow mode then restarts, because an estimate could recommend
+/// enforcement after only an hour of shadow mode.
 fn age_of_cluster(replies: &[Option<Reply>]) -> Option<Age> {
     let ages = replies.iter().filter_map(|reply| match reply {
         Some(Reply::ShadowAge(age)) => Some(*age),
@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_reply_lengthens_the_time_in_shadow_mode() {
+    fn only_a_reply_from_a_member_increases_the_time_in_shadow_mode() {
         let aged = |milliseconds| Some(Reply::ShadowAge(Age(milliseconds)));
         assert_eq!(age_of_cluster(&[aged(5), None, aged(9), Some(Reply::No)]), Some(Age(9)));
         assert_eq!(age_of_cluster(&[None, None]), None);

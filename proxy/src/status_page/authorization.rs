@@ -1,4 +1,4 @@
-//! What the directory says about the account of a visitor, as far as it decides about a session. Pure.
+//! The parts of a visitor's directory account that decide whether a session is valid. Does no I/O.
 
 use bindproxy_core::account::{AccountState, AccountStatus, PasswordChange};
 
@@ -9,7 +9,7 @@ pub(super) enum Authorization {
     Allowed(Rights),
     /// The account matches neither filter, or is gone.
     NotAllowed,
-    /// An administrator has disabled the account, or its last day has passed.
+    /// An administrator has disabled the account, or the account has expired.
     Disabled,
 }
 
@@ -38,8 +38,8 @@ impl Rights {
     }
 }
 
-/// Nothing that wrong passwords can cause counts, or a stranger could sign the help desk out: neither a lock, nor
-/// `NotNow`, which is also OpenLDAP's delay after a failure.
+/// Ignores every state that incorrect passwords can cause, or an attacker could sign out the help desk. This covers a
+/// lockout and `NotNow`, which is also OpenLDAP's delay after a failure.
 fn is_disabled(state: &AccountState) -> bool {
     match state.status {
         AccountStatus::Disabled | AccountStatus::Expired => true,
@@ -54,8 +54,8 @@ fn is_disabled(state: &AccountState) -> bool {
 fn password_version(state: &AccountState) -> u64 {
     match state.changed {
         PasswordChange::Never | PasswordChange::Password(_) | PasswordChange::Hidden => state.password_version.bits(),
-        // The directory shows only that the entry was written to. If it notes each login there, the sign-in itself would
-        // end the session, so go by the account alone.
+        // The directory shows only that the entry was modified. If it records each login in the entry, the sign-in
+        // itself would end the session, so use only the account's ID.
         PasswordChange::Entry(_) => u128::from_le_bytes(state.account.0) as u64,
     }
 }

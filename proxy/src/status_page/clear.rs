@@ -1,4 +1,5 @@
-//! Clears the cached failures of a user: asks first, acts once, and leads to the fresh answer.
+//! Clears the cached failures of a user: asks for confirmation, clears them once, and redirects to the updated page
+//! about the user.
 
 use std::sync::Arc;
 
@@ -45,7 +46,7 @@ pub(super) struct Confirmed {
     name: String,
     #[serde(default)]
     token: String,
-    /// Identifies the form. Those of releases up to 0.9.0 lack it.
+    /// Identifies the form. Forms from releases up to 0.9.0 lack this field.
     form: Option<u64>,
 }
 

@@ -1,4 +1,4 @@
-//! The state that the handlers share, and the answers that several of them give.
+//! The state that the handlers share, and the responses that several of them return.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,7 +81,7 @@ impl Page {
         shared.probes.is_silent(server, shared.clock.now())
     }
 
-    /// Returns the status, with the servers that hang although the health checks have not noticed it yet.
+    /// Returns the status, including servers that are unresponsive although the health checks have not noticed it yet.
     pub(super) fn status(&self) -> StatusReport {
         let mut status = self.api.status();
         for upstream in status.upstreams.iter_mut().filter(|upstream| self.is_silent(&upstream.name)) {

@@ -21,7 +21,7 @@ pub(super) const KEY_CONTEXT: &str = "bindproxy 2026 status page: cookies and fo
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Role {
     Viewer,
-    /// May also make the proxies forget failed logins.
+    /// May also clear cached failures.
     Flusher,
 }
 
@@ -46,7 +46,7 @@ pub struct LoginCookie {
 }
 
 impl LoginCookie {
-    /// Returns the token that a sign-out spends.
+    /// Returns the token that is marked as spent at sign-out.
     pub fn token(&self) -> Token {
         let hash = blake3::Hasher::new()
             .update(&self.nonce.to_le_bytes())
@@ -80,7 +80,7 @@ impl Signer {
         format!("{}.{}", URL_SAFE_NO_PAD.encode(content), URL_SAFE_NO_PAD.encode(signature))
     }
 
-    /// Returns the value that a member has sealed for this purpose.
+    /// Returns the value that a member has signed for this purpose, if the signature is valid.
     pub(super) fn open<T: DeserializeOwned>(&self, purpose: &str, text: &str) -> Option<T> {
         let (content, signature) = text.split_once('.')?;
         let content = URL_SAFE_NO_PAD.decode(content).ok()?;
@@ -108,8 +108,8 @@ impl Signer {
     }
 }
 
-/// `purpose` keeps cookies and form tokens apart. Without it, somebody who got a form token for a text of their choice
-/// could present it as the signature of a cookie with that text.
+/// `purpose` keeps cookies and form tokens apart. Without it, an attacker who got a form token for a text of their
+/// choice could present it as the signature of a cookie with that text.
 fn signature(key: &[u8; 32], purpose: &str, content: &[u8]) -> blake3::Hash {
     blake3::Hasher::new_keyed(key).update(purpose.as_bytes()).update(&[0]).update(content).finalize()
 }
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_cookie_is_valid_until_it_ends_and_while_its_key_is() {
+    fn a_login_cookie_is_valid_until_it_expires_or_its_key_is_removed() {
         let text = signer(&[1]).signed(&login(Role::Viewer));
         let at = |keys: &[u8], seconds| signer(keys).verified(&text, Duration::from_secs(seconds));
         assert_eq!(at(&[1], 99), Some(login(Role::Viewer)));
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_cookie_cannot_be_changed_or_made_from_a_token() {
+    fn a_login_cookie_cannot_be_modified_or_forged_from_a_form_token() {
         let signer = signer(&[1]);
         let now = Duration::from_secs(1);
         let [viewer, flusher] = [Role::Viewer, Role::Flusher].map(|role| signer.signed(&login(role)));
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_belongs_to_its_owner() {
+    fn a_form_token_is_valid_only_for_its_user_and_key() {
         let token = signer(&[1]).form_token("a");
         assert!(signer(&[1]).is_token_of("a", &token) && signer(&[2, 1]).is_token_of("a", &token));
         assert!(!signer(&[1]).is_token_of("b", &token) && !signer(&[2]).is_token_of("a", &token));

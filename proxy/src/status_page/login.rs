@@ -20,13 +20,14 @@ use crate::codec::code;
 
 pub(super) const START: &str = "/status";
 
-/// Returns the address of the login, which leads to `next` afterwards.
+/// Returns the URL of the sign-in page, which redirects to `next` afterwards.
 pub(super) fn path(next: &str, again: bool) -> String {
     let next = percent_encoding::utf8_percent_encode(next, percent_encoding::NON_ALPHANUMERIC);
     format!("/status/login?next={next}{}", if again { "&again=true" } else { "" })
 }
 
-/// Returns the address of the login for a visitor whose session had ended when the form to clear failures arrived.
+/// Returns the URL of the sign-in page for a visitor whose session had ended before they submitted the form to clear
+/// failures.
 pub(super) fn path_after_dropped_form(next: &str) -> String {
     format!("{}&notice=notCleared", path(next, false))
 }
@@ -81,7 +82,7 @@ pub(super) async fn form(State(page): ThisPage, Query(login_query): Query<LoginQ
     page.sign_in_form(StatusCode::OK, next, "", login_query.notice.map(Notice::text))
 }
 
-/// Takes the place of the user in the CSRF token of the sign-in form, where there is no user yet.
+/// Replaces the user name in the CSRF token of the sign-in form, where there is no user yet.
 const SIGN_IN_FORM: &str = "sign in";
 
 #[derive(Deserialize)]
@@ -154,7 +155,7 @@ impl Page {
         self.shown(status, "Sign in", None, &forms::sign_in(next, name, &token, error))
     }
 
-    /// Returns the cookie for somebody whose password is right.
+    /// Returns the cookie for a user whose password is correct.
     ///
     /// The password of an account that may not see the page is not even tried, so the page cannot be used to guess the
     /// passwords of others, or to lock them out.
@@ -209,7 +210,7 @@ mod tests {
     use super::own_path;
 
     #[test]
-    fn a_login_leads_to_our_own_pages_only() {
+    fn a_login_redirects_only_to_paths_of_the_status_page() {
         for own in ["/status", "/status?name=a%26b", "/status/people"] {
             assert_eq!(own_path(own), own);
         }

@@ -1,4 +1,4 @@
-//! The status page, on which the help desk sees why somebody cannot log in. It has an address and a login of its own.
+//! The status page, on which the help desk sees why a user cannot log in. It has an address and a login of its own.
 
 mod authorization;
 mod clear;
@@ -29,7 +29,7 @@ use crate::admin::connections::{self, Site};
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
-/// Opens a connection to a session of this process, which treats it like one from this address.
+/// Opens a connection to an LDAP session in this process, which treats it as coming from the given address.
 pub type Connect = Box<dyn Fn(IpAddr) -> io::Result<UnixStream> + Send + Sync>;
 
 pub struct StatusPage {

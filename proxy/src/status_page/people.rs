@@ -33,8 +33,8 @@ impl People {
     pub(super) async fn named(&self, name: &str) -> Result<Option<Person>, PeopleError> {
         let found = self.directory_lookup().exactly(&[name.to_owned()]).await.map_err(PeopleError::Directory)?;
         let mut people: Vec<Person> = found.people.into_iter().map(|(_, person)| person).collect();
-        // A login wins over a full name. People may be able to edit their own full name, and somebody who sets it to
-        // `alice` would otherwise make that name ambiguous and keep Alice from signing in.
+        // A login name takes precedence over a full name. People may be able to edit their own full name, and an
+        // attacker who sets it to `alice` would otherwise make that name ambiguous and keep Alice from signing in.
         if people.len() > 1 {
             people.retain(|person| person.login.eq_ignore_ascii_case(name));
         }

@@ -1,5 +1,5 @@
-//! The result of a clear. It travels in the address of the result page, so that every member can show it, and a reload
-//! repeats nothing.
+//! The result of clearing cached failures. It is carried in the URL of the result page, so that every member can show
+//! it, and reloading the page does not clear them again.
 
 use bindproxy_help_desk::api::{FlushReport, StopReport, Unresolved};
 use serde::{Deserialize, Serialize};
@@ -19,7 +19,7 @@ pub(super) enum Outcome {
         unreachable: Vec<String>,
         /// See [`FlushReport::lasting`].
         lasting: bool,
-        /// A sentence for each block.
+        /// One sentence for each block that was lifted.
         ended_blocks: Vec<String>,
     },
     /// The name is not that of exactly one user.

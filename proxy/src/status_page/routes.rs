@@ -27,7 +27,7 @@ use crate::refusal::Denial;
 /// Enough for the largest form, which has a name, a password and the path to return to.
 const MAX_BODY_BYTES: usize = 16 * 1024;
 const ICON: &str = include_str!("../../../docs/icon.svg");
-/// The days of the report, unless others are asked for.
+/// The number of days that the report covers by default.
 const DEFAULT_REPORT_DAYS: u32 = 7;
 
 pub(super) fn router(page: Arc<Page>) -> Router {
@@ -90,7 +90,7 @@ async fn require_visitor(
             next.run(request).await
         }
         Err(Refused::SignIn) => to_sign_in(&request).into_response(),
-        // With the cookie, the form would take the person for signed in, and lead back here.
+        // Remove the cookie. Otherwise the sign-in form would treat the user as signed in, and redirect back here.
         Err(Refused::PasswordChanged) => ([sign_out()], to_sign_in(&request)).into_response(),
         Err(refused @ Refused::Starting) => page.shown(
             StatusCode::SERVICE_UNAVAILABLE,
@@ -103,7 +103,7 @@ async fn require_visitor(
             let mut answer = page.shown(StatusCode::FORBIDDEN, "Not allowed", None, &message);
             answer.extensions_mut().insert(Denied(Denial::PageAccess, refused.to_string()));
             match refused {
-                // So that the person can sign in with another account.
+                // Remove the cookie, so that the user can sign in with another account.
                 Refused::NotAllowed | Refused::Disabled => ([sign_out()], answer).into_response(),
                 _ => answer,
             }
@@ -152,7 +152,7 @@ async fn people(State(page): ThisPage, Extension(visitor): Extension<Visitor>) -
     page.found(TITLE, &visitor, &devices::people(&offenders, TITLE, None, page.now()))
 }
 
-/// Returns the devices of a report, with the time since which they count.
+/// Returns the devices of a report, with the time at which counting began.
 fn take_devices(report: &mut Report) -> Offenders {
     let mut devices = std::mem::take(&mut report.devices);
     devices.counted_since = devices.counted_since.or_else(|| report.counted_since.clone());
@@ -170,7 +170,7 @@ struct Days {
     days: Option<String>,
 }
 
-/// Returns the devices to work through, for a spreadsheet.
+/// Returns the devices that need attention as a CSV file.
 async fn report(State(page): ThisPage, Query(Days { days }): Query<Days>) -> Response {
     let Ok(days) = days.map_or(Ok(DEFAULT_REPORT_DAYS), |days| days.parse()) else {
         return page.bad_request(StatusCode::BAD_REQUEST, &format!("Set days to a whole number from 1 to {MAX_DAYS}."));

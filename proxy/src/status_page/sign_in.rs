@@ -14,7 +14,7 @@ use crate::codec::frame::{self, FrameError};
 use crate::codec::{build, code, result};
 
 const MESSAGE_ID: u32 = 1;
-/// No answer to a bind is longer.
+/// The maximum length of a bind response.
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 
 #[derive(Debug, Error)]

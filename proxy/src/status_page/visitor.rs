@@ -1,4 +1,4 @@
-//! Finds out who asks for a page, and with which rights.
+//! Identifies the visitor who requests a page, and their rights.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use crate::config::{Cidr, ProxyLogin, StatusPage};
 use crate::spent_tokens::Token;
 use crate::worker::Shared;
 
-/// Somebody who may see the page.
+/// A user who may see the page.
 #[derive(Clone, Debug)]
 pub(super) struct Visitor {
-    /// `None` for somebody on this host, where nobody has to sign in.
+    /// `None` for a visitor on this host, where no sign-in is required.
     pub login: Option<String>,
     pub role: Role,
     pub form_token: String,
@@ -98,7 +98,7 @@ impl Entrance {
             (Some(groups), _) => {
                 let cookie = cookie::find(headers).ok_or(Refused::SignIn)?;
                 let signed = self.session(cookie).ok_or(Refused::SignIn)?;
-                // A member learns of the sign-outs at the others just before it opens its listeners.
+                // A member learns of sign-outs at the other members only just before it opens its listeners.
                 if self.shared.gate.cluster().is_some() && !self.shared.status.started() {
                     return Err(Refused::Starting);
                 }
@@ -139,7 +139,7 @@ impl Entrance {
         (!self.shared.spent_tokens.may_be_spent(signed.token())).then_some(signed)
     }
 
-    /// Returns the header that signs somebody in.
+    /// Returns the header that signs a user in.
     pub(super) fn sign_in(
         &self,
         login: &str,
@@ -169,7 +169,7 @@ fn rights(authorization: Authorization) -> Result<Rights, Refused> {
     }
 }
 
-/// Returns the header that signs somebody out.
+/// Returns the header that signs a user out.
 pub(super) fn sign_out() -> (HeaderName, HeaderValue) {
     set_cookie("", 0)
 }

@@ -11,7 +11,7 @@ pub(super) fn ago(seconds: u64) -> String {
     if seconds < 10 { "now".to_owned() } else { format!("{} ago", length(seconds)) }
 }
 
-/// Writes a time of RFC 3339 by its distance from `now`, the time since 1970. Returns `None` if it is no time.
+/// Formats an RFC 3339 time relative to `now`, the time since 1970. Returns `None` if the text is not a valid time.
 pub(super) fn distance(moment: &str, now: Duration) -> Option<String> {
     let moment = OffsetDateTime::parse(moment, &Rfc3339).ok()?.unix_timestamp();
     let ahead = moment.saturating_sub_unsigned(now.as_secs());

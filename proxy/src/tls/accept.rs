@@ -46,7 +46,7 @@ pub async fn accept(
     readable.map_err(HandshakeError::NoHello)?;
     client_timeout = client_timeout.saturating_sub(asked.elapsed());
     let mut permit = scheduler.take(Stage::New).await;
-    // Signing for clients that have given up would make the next ones wait until they give up too.
+    // Skip clients that have disconnected. Signing for them would delay the next clients until those give up too.
     if has_left(&stream).await {
         let mut first = [0];
         stream.peek(&mut first).await.map_err(HandshakeError::NoHello)?;
@@ -54,7 +54,7 @@ pub async fn accept(
             return Err(HandshakeError::Unanswered);
         }
     }
-    // Boxed, so that a client in the queue does not need its memory.
+    // Boxed, so that a client that waits in the queue does not use the memory of a handshake.
     let mut handshake = Box::pin(async move {
         let hello = read_hello(stream).await.map_err(HandshakeError::NoHello)?;
         configs.answer(hello).await.map_err(HandshakeError::Failed)

@@ -1,4 +1,4 @@
-//! Names the signatures and keys that the provider cannot verify.
+//! Describes the signature algorithms and keys that the cryptography provider cannot verify.
 
 use std::io;
 
@@ -55,7 +55,7 @@ pub(super) fn unusable_key(key: &SubjectPublicKeyInfo<'_>) -> Option<String> {
     Some(name.to_owned())
 }
 
-/// Says with what a certificate is signed, if that is why it cannot be verified.
+/// Names the algorithm that a certificate is signed with, if that is why it cannot be verified.
 pub(super) fn unverifiable(error: &CertificateError) -> Option<String> {
     let means = match error {
         CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
@@ -70,7 +70,8 @@ pub(super) fn unverifiable(error: &CertificateError) -> Option<String> {
 pub const SIGN_AGAIN_REMEDY: &str = "have it signed with SHA-256, SHA-384 or SHA-512, by a CA with an RSA key of 2048 \
     bits or more or a key on P-256, P-384 or P-521";
 
-/// Returns the text of an error in a client's handshake. That of rustls lists bytes for an unknown algorithm.
+/// Returns a readable text for an error in a client's handshake. The rustls text lists raw bytes for an unknown
+/// algorithm.
 pub(super) fn in_words(error: &io::Error) -> String {
     match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
         Some(Error::InvalidCertificate(fault)) if let Some(flaw) = unverifiable(fault) => {

@@ -1,4 +1,4 @@
-//! Finds in the certificates of a server why they were refused. The verifier's errors name no certificate.
+//! Inspects a server's certificates to find out why they were rejected. The verifier's errors name no certificate.
 
 use std::net::IpAddr;
 
@@ -44,7 +44,7 @@ struct Chain<'a> {
 impl Chain<'_> {
     fn fault(&self, cause: &CertificateError) -> Option<TlsFault> {
         let server = &self.server;
-        // First, because no other remedy would help.
+        // Check the key first, because no other fix would help if it is unusable.
         if let Some(key) = unusable_key(server.public_key()) {
             return Some(TlsFault::Key(key));
         }
@@ -65,7 +65,7 @@ impl Chain<'_> {
             CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
                 unusable_issuer().unwrap_or_else(unknown_authority)
             }
-            // An RSA key is too short, or the authority has a new key under its old name.
+            // An RSA key is too short, or the CA has a new key under its old name.
             CertificateError::BadSignature => unusable_issuer().unwrap_or_else(unknown_authority),
             CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
                 TlsFault::Flawed("is not for TLS servers: an extended key usage in its chain lacks serverAuth")
@@ -101,7 +101,8 @@ impl Chain<'_> {
         }
     }
 
-    /// Returns the fault of the first certificate for which `means` names what it is signed with.
+    /// Returns the fault of the first certificate for which `means` returns a description of its signing algorithm or
+    /// key.
     fn signed_with(&self, means: impl Fn(&X509Certificate<'_>) -> Option<String>) -> Option<TlsFault> {
         means(&self.server).map(TlsFault::Signature).or_else(|| {
             let mut signed_by_others = self.intermediates.iter().filter(|one| one.subject() != one.issuer());

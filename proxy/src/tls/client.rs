@@ -11,8 +11,8 @@ use rustls::{ClientConfig, ClientConnection, HandshakeKind, NamedGroup};
 use super::p521::P521;
 use super::{Identity, MaterialError, Trust, provider, versions_from};
 
-/// Sessions remembered for one upstream. A configuration dials one server, which is one entry; rustls keeps up to eight
-/// tickets in it.
+/// The size of the TLS session cache for one upstream. A configuration connects to one server, which is one entry;
+/// rustls keeps up to eight tickets in it.
 const REMEMBERED_SESSIONS: usize = 8;
 
 /// Builds the TLS configuration for one upstream. The server's certificate is always verified, by `trust`.

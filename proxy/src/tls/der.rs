@@ -2,7 +2,7 @@
 
 use x509_parser::asn1_rs::{Any, Class, FromBer as _, Tag};
 
-/// What an ASN.1 value is, by its first two elements.
+/// The kind of an ASN.1 value, as identified by its first two elements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     /// Also anything unknown, which is refused where it is used as a certificate.
@@ -31,7 +31,7 @@ pub(super) fn is_binary(contents: &[u8]) -> bool {
     matches!(contents, [0x30, 0x80..=0x84, ..] | [0x30, _, 0x02 | 0x06, ..])
 }
 
-/// Splits `contents` behind its first value. Returns `None` if that is cut off.
+/// Splits `contents` after its first value. Returns `None` if that value is truncated.
 pub(super) fn split(contents: &[u8]) -> Option<(&[u8], &[u8])> {
     let (rest, _) = Any::from_ber(contents).ok()?;
     contents.split_at_checked(contents.len() - rest.len())

@@ -14,24 +14,25 @@ const MAX_NAME_CHARACTERS: usize = 200;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TlsFault {
-    /// No certificate of `caFile`, or of the system's authorities, signed the server's certificate.
+    /// No certificate of `caFile`, or of the system's CAs, signed the server's certificate.
     #[error("its certificate was signed by \"{issuer}\", which this proxy does not trust")]
     UnknownAuthority { issuer: String },
     #[error("its certificate is self-signed")]
     SelfSigned,
-    /// A certificate of an authority, which servers may not show.
+    /// A CA certificate, which a server may not present as its own.
     #[error("its certificate is a CA certificate, not a server certificate")]
     Authority,
     /// A certificate without extensions, and so without host names.
     #[error("its certificate is X.509 version 1, which has no field for host names")]
     Version1,
-    /// The server's own key, for which a pinned certificate is no help.
+    /// The server's own key is unusable. Pinning the certificate does not help.
     #[error("its certificate has {0}, which this proxy cannot verify")]
     Key(String),
     /// The algorithm or the key with which the server's certificate is signed.
     #[error("its certificate is signed with {0}, which this proxy cannot verify")]
     Signature(String),
-    /// The same for an intermediate authority. The signature on a certificate of `caFile` is not verified.
+    /// The algorithm or the key with which an intermediate CA's certificate is signed. The signature on a certificate
+    /// of `caFile` is not verified.
     #[error("the certificate of its CA \"{subject}\" is signed with {means}, which this proxy cannot verify")]
     AuthoritySignature { subject: String, means: String },
     #[error("the certificate of its CA \"{subject}\" is valid only from {from} to {until}")]
@@ -54,13 +55,13 @@ pub enum TlsFault {
     OtherName {
         /// `serverName`, else `host`.
         wanted: String,
-        /// At least one, and each would be accepted.
+        /// The names in the certificate. There is at least one, and each would be accepted.
         names: Vec<String>,
     },
     /// No `serverName` can match.
     #[error("its certificate has no subjectAltName with a host name, and the name in its subject does not count")]
     NoName { wanted: String },
-    /// As with `subjectAltName=DNS:192.0.2.1`.
+    /// The IP address is written as a DNS name, as in `subjectAltName=DNS:192.0.2.1`.
     #[error("its certificate has {address} as a DNS name instead of an IP address")]
     AddressAsName { address: String },
     /// The server rejects the proxy's certificate, or requires one and gets none.
@@ -68,7 +69,7 @@ pub enum TlsFault {
     ClientCertificate,
     #[error("it supports no TLS version that this proxy accepts")]
     NoCommonVersion,
-    /// TLS 1.2 has one alert for all of these.
+    /// The proxy and the server have no TLS parameters in common. TLS 1.2 has one alert for all such mismatches.
     #[error("it has no cipher suite or key type in common with this proxy, or requires a client certificate")]
     NothingInCommon,
     #[error("it does not answer in TLS")]

@@ -9,23 +9,23 @@ use super::der::{self, Kind};
 use super::fault::printable;
 use super::pem::{self, Section};
 
-/// More parts than this that are not used are not named.
+/// The maximum number of unused parts of a file that are reported.
 const MAX_SKIPPED: usize = 5;
 
-/// What a file holds, in its order.
+/// The contents of a file, in file order.
 #[derive(Default)]
 pub struct MaterialFile {
     certificates: Vec<CertificateDer<'static>>,
     keys: Vec<Result<PrivateKeyDer<'static>, MaterialError>>,
     skipped: Vec<Skipped>,
-    /// What ended the reading.
+    /// The error that ended the parsing, if any.
     damage: Option<MaterialError>,
 }
 
-/// A part of a file that is not used, although its owner may expect that.
+/// A part of a file that is not used, although the administrator may expect it to be.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Skipped {
-    /// Its settings may forbid what it would be used for here.
+    /// A certificate with trust settings, which may forbid the purpose that it would be used for here.
     #[error("the certificate in line {0} has OpenSSL trust settings, so it is not used")]
     TrustSettings(usize),
     #[error("the section {label} in line {line} is not used")]

@@ -29,7 +29,7 @@ impl Identity {
         all_x509(&chain)?;
         let secret = Zeroizing::new(blake3::derive_key(SECRET_CONTEXT, key.secret_der()));
         let key = provider().key_provider.load_private_key(key).map_err(|error| {
-            // The text of rustls names the key types that it supports, never bytes of the key.
+            // The rustls error text names the supported key types, and never contains bytes of the key.
             MaterialError::UnusableKey(error.to_string())
         })?;
         let certified = CertifiedKey::new(ordered(&chain, key.public_key().as_deref()), key);

@@ -57,7 +57,7 @@ pub fn provider() -> Arc<CryptoProvider> {
     let mut provider = rustls::crypto::aws_lc_rs::default_provider();
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
     // A client sends a key share for the first classical group. By default that is P-384, which is slow, and a server
-    // that prefers X25519 would ask again.
+    // that prefers X25519 would ask for another key share.
     provider.kx_groups = vec![kx_group::X25519MLKEM768, kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
     Arc::new(provider)
 }

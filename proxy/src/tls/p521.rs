@@ -1,4 +1,4 @@
-//! Key exchange on the curve P-521, which rustls does not bring.
+//! Key exchange on the curve P-521, which rustls does not provide.
 //!
 //! In TLS 1.2, the groups that a client offers also limit the curve of the server's key (RFC 8422 section 5.3). So
 //! OpenSSL with a P-521 key refuses a client that lacks this group, even if both would exchange keys on another.

@@ -1,6 +1,6 @@
 //! TLS between the members of a cluster. Each side verifies that the other's certificate belongs to the cluster.
 //!
-//! A certificate belongs to the cluster `NAME` if it chains to an authority of `cluster.caFile` and carries the URI
+//! A certificate belongs to the cluster `NAME` if it chains to a CA of `cluster.caFile` and carries the URI
 //! `bindproxy://NAME` as a subject alternative name. Addresses and host names do not matter, because the addresses of
 //! members change.
 //!
@@ -51,12 +51,13 @@ pub enum PeerError {
     /// A valid certificate, but not for this cluster.
     #[error("its certificate does not carry the URI of this cluster")]
     OtherIdentity,
-    /// The certificate, or one between it and the authority, has expired.
+    /// The certificate, or one between it and the CA, has expired.
     #[error("its certificate has expired")]
     Expired,
     #[error("its certificate is not valid yet")]
     NotYetValid,
-    /// The extendedKeyUsage of the certificate (RFC 5280 section 4.2.1.12) does not allow both.
+    /// The extendedKeyUsage of the certificate (RFC 5280 section 4.2.1.12) does not allow both client and server
+    /// authentication.
     #[error("its certificate may not be used for both TLS servers and TLS clients")]
     OtherPurpose,
     #[error("its certificate, or that of a CA in its chain, {0}")]
@@ -122,8 +123,8 @@ pub fn peer_server_name() -> ServerName<'static> {
     ServerName::IpAddress(IpAddr::V4(Ipv4Addr::UNSPECIFIED).into())
 }
 
-/// Builds both configurations for a member of `cluster`. It shows `identity` and trusts only `roots`: one or two
-/// generations of the cluster's authority.
+/// Builds both configurations for a member of `cluster`. It presents `identity` and trusts only `roots`: one or two
+/// generations of the cluster's CA.
 ///
 /// Only TLS 1.3 is spoken, and every connection has a full handshake. There is no resumption and no early data, so a
 /// recording of one connection is worthless on another.

@@ -1,11 +1,12 @@
-//! Reads the sections of a PEM text (RFC 7468), and fails if one is lost.
+//! Reads the sections of a PEM text (RFC 7468), and fails if a section cannot be read.
 
 use rustls::pki_types::pem::{self, PemObject as _, SectionKind};
 use zeroize::Zeroizing;
 
 use super::MaterialError;
 
-/// The library skips sections with a label that it does not know, such as PKCS7. So it gets this label for all.
+/// The library skips sections with a label that it does not know, such as PKCS7. So every section is passed to it with
+/// this label.
 const KNOWN_LABEL: &str = "PRIVATE KEY";
 pub(super) const ENCRYPTED_KEY: &str = "ENCRYPTED PRIVATE KEY";
 

@@ -1,4 +1,4 @@
-//! The authorities that certificates are verified against.
+//! The CAs that certificates are verified against.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,11 +9,11 @@ use rustls::pki_types::CertificateDer;
 use super::validity::all_x509;
 use super::{MaterialError, certificates};
 
-/// The usual places of the system's authorities. `SSL_CERT_FILE` has precedence.
+/// The usual locations of the system's CA certificates. `SSL_CERT_FILE` has precedence.
 const SYSTEM_FILES: [&str; 3] =
     ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
 
-/// Builds the list of authorities from a configured file, in which every certificate must be usable.
+/// Builds the list of CAs from a configured file, in which every certificate must be usable.
 pub fn authorities(certificates: Vec<CertificateDer<'static>>) -> Result<Arc<RootCertStore>, MaterialError> {
     all_x509(&certificates)?;
     let mut roots = RootCertStore::empty();
@@ -25,8 +25,8 @@ pub fn authorities(certificates: Vec<CertificateDer<'static>>) -> Result<Arc<Roo
     Ok(Arc::new(roots))
 }
 
-/// Returns the authorities that the system trusts. Certificates that cannot be parsed are skipped, as is usual for a
-/// list that the administrator does not maintain.
+/// Returns the CAs that the system trusts. Certificates that cannot be parsed are skipped, as is usual for a list that
+/// the administrator does not maintain.
 pub fn system_roots() -> Result<Arc<RootCertStore>, MaterialError> {
     roots_of(&system_store_files())
 }

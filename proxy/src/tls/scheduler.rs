@@ -4,7 +4,7 @@
 //! they became ready. Without a scheduler, a thousand new clients would stop all connected ones for a second. So steps
 //! wait here, and each round of the event loop runs only a few.
 //!
-//! They also wait while the logins before them queue for the directory, because that queue has a time limit.
+//! Handshake steps also wait while earlier logins are queued for the directory, because that queue has a time limit.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -17,11 +17,11 @@ use bindproxy_core::time::ProcessTick;
 
 use crate::clock::{Clock, Precise};
 
-/// The most steps in one round.
+/// The maximum number of handshake steps in one round.
 pub const MAX_HANDSHAKE_STEPS_PER_ROUND: usize = 32;
 /// The time for steps in one round, unless the other work takes more than twice as long.
 const MIN_STEP_TIME_PER_ROUND: Duration = Duration::from_millis(2);
-/// Handshakes pause while so many sessions wait for a connection to the directory.
+/// Handshakes pause while this many sessions wait for a connection to the directory.
 const LONG_QUEUE_SESSIONS: usize = 64;
 /// If the queue is still long after this time, the directory hangs or other clients fill it, and a pause is no help.
 const MAX_PAUSE: Duration = Duration::from_secs(2);
@@ -34,7 +34,7 @@ pub(super) enum Stage {
     New,
 }
 
-/// What the steps of one round have used.
+/// The time and the number of steps that one round has used.
 #[derive(Clone, Copy, Debug)]
 struct Round {
     allowed: Duration,
@@ -57,7 +57,7 @@ impl Round {
     }
 }
 
-/// Decides when handshakes pause for the directory.
+/// Decides when handshakes pause because sessions are queued for the directory.
 #[derive(Debug, Default)]
 struct Backpressure {
     long_since: Option<ProcessTick>,
@@ -128,7 +128,8 @@ impl HandshakeScheduler {
         .await;
     }
 
-    /// Wakes the first of the queue in each round. Those for which the round has no room keep their places.
+    /// In each round, wakes the handshakes at the front of the queue. Those that do not fit into the round keep their
+    /// places.
     async fn wake_waiting(self: Rc<Self>) {
         let mut other_work = Duration::ZERO;
         while !self.waiting.borrow().is_empty() {
@@ -167,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_round_ends_by_time_or_by_count_and_grows_with_the_other_work() {
+    fn a_round_is_limited_by_time_and_step_count_and_grows_with_other_work() {
         let steps = |other_work_micros, step_micros| {
             let first = Round::after(Duration::from_micros(other_work_micros));
             let rounds =
@@ -182,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_ends_when_the_queue_is_short_or_does_not_get_short() {
+    fn a_pause_ends_when_the_queue_is_short_or_the_time_limit_passes() {
         let mut backpressure = Backpressure::default();
         let seen =
             [(63, 0), (64, 1), (63, 2), (64, 1_000), (900, 2_999), (900, 3_000), (64, 9_000), (0, 9_001), (64, 9_002)];
@@ -191,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn begun_handshakes_go_first_and_each_kind_in_its_order() {
+    fn started_handshakes_run_before_new_ones_and_each_kind_keeps_its_order() {
         let options = tokio::runtime::LocalOptions::default();
         tokio::runtime::Builder::new_current_thread().build_local(options).unwrap().block_on(async {
             let (scheduler, order) = (HandshakeScheduler::new(Clock::start(), || 0), Rc::new(RefCell::new(Vec::new())));

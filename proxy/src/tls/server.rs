@@ -13,7 +13,7 @@ use super::key_exchange::ServerConfigs;
 use super::tickets::{TicketKeys, Tickets};
 use super::{Identity, MaterialError, provider, versions_from};
 
-/// The rule for client certificates, with the authorities that may have signed them.
+/// The rule for client certificates, with the CAs that may have signed them.
 #[derive(Clone, Debug)]
 pub enum ClientAuthentication {
     None,
@@ -74,8 +74,8 @@ pub fn server_config(
 
 /// Derives keys that only a proxy with the same private key and the same rules for clients has.
 ///
-/// A resumed session shows no certificate in either direction. So the hashing key alone must not be enough to pose as
-/// the proxy, and a client that passed other rules must not come in.
+/// A resumed session shows no certificate in either direction. So the hashing key alone must not be enough to
+/// impersonate the proxy, and a client that was accepted under different rules must not be able to resume.
 fn ticket_keys(shared: SharedKeys<'_>, identity: &Identity, clients: &ClientAuthentication) -> TicketKeys {
     let (rule, authorities) = match clients {
         ClientAuthentication::None => ("none", &[][..]),

@@ -20,7 +20,7 @@ use super::{MaterialError, MaterialFile, Presented, provider, validity};
 
 #[derive(Clone, Debug)]
 pub enum Trust {
-    /// Certificates that one of these authorities signed, that have not expired, and that carry the expected name.
+    /// Certificates that one of these CAs signed, that have not expired, and that carry the expected name.
     Authorities(Arc<RootCertStore>),
     /// Only these certificates, with any issuer, any names and any validity period: the administrator who pinned them
     /// vouches for them.

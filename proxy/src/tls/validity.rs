@@ -42,8 +42,8 @@ pub fn validity(certificate: &CertificateDer<'_>) -> Result<Validity, NotX509> {
     })
 }
 
-/// Returns when the first certificate of an accepted chain ends, in seconds since 1970. One that has ended before `now`
-/// was not needed.
+/// Returns the earliest expiry time in an accepted chain, in seconds since 1970. A certificate that expired before
+/// `now` is ignored, because it was not needed to verify the chain.
 pub fn chain_expiry(chain: &[CertificateDer<'_>], now: i64) -> Option<i64> {
     chain
         .iter()

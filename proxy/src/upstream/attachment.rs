@@ -49,8 +49,9 @@ impl Attachment {
         membership.take().is_some()
     }
 
-    /// Records what the session's requests have left at the directory. If the session never says so, a connection that
-    /// has carried requests is closed when it is given up, so that no sort or transaction reaches the next client.
+    /// Records the state that the session's requests have left at the directory. If the session never calls this, a
+    /// connection that has carried requests is closed when it is released, so that no sort or transaction reaches the
+    /// next client.
     pub fn declare(&mut self, server_state: ServerState) {
         if let Self::Own(own, _) = self
             && own.connection.server_state == ServerState::Unchecked
@@ -59,7 +60,7 @@ impl Attachment {
         }
     }
 
-    /// Returns whether the directory may keep something for the session on this very connection.
+    /// Returns whether the directory may keep state for the session on this very connection.
     pub fn has_server_side_state(&self) -> bool {
         matches!(self, Self::Own(own, _) if own.connection.server_state == ServerState::Lasting)
     }
@@ -69,7 +70,7 @@ impl Attachment {
         matches!(self, Self::Own(own, _) if own.connection.idle_for(now) >= PROBE_AFTER_IDLE)
     }
 
-    /// Makes the session one of the last to share.
+    /// Makes the session one of the last that are asked to share a connection.
     pub fn share_last(&self) {
         if let Self::Own(_, Some(membership)) = self {
             membership.share_last();
@@ -203,7 +204,7 @@ impl Attachment {
         }
     }
 
-    /// Leaves requests to the next [`Self::poll_flush`], without a copy if the connection is the session's own.
+    /// Queues requests for the next [`Self::poll_flush`], without a copy if the connection is the session's own.
     pub fn enqueue(&mut self, bytes: Vec<u8>) {
         match self {
             Self::Own(own, _) => {
@@ -240,7 +241,7 @@ impl Attachment {
         }
     }
 
-    /// Returns the number of bytes that were received and held back.
+    /// Returns the number of received bytes that are buffered until more of their message arrives.
     pub fn held_len(&self) -> usize {
         match self {
             Self::Own(own, _) => own.connection.unread.len(),
@@ -248,13 +249,13 @@ impl Attachment {
         }
     }
 
-    /// Holds bytes back until more of their message arrives. [`Self::poll_receive`] returns them again.
+    /// Buffers bytes until more of their message arrives. [`Self::poll_receive`] returns them again.
     pub fn hold_back(&mut self, bytes: &[u8]) {
         self.held().extend_from_slice(bytes);
     }
 
     /// Reads from the directory. `buffer` must be longer than [`Self::held_len`], and begins with the bytes that were
-    /// held back. Returns the number of bytes in it, which is never 0.
+    /// buffered. Returns the number of bytes in it, which is never 0.
     pub fn poll_receive(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         let (held, rest) = buffer.split_at_mut(self.held_len());
         let received = ready!(match self {

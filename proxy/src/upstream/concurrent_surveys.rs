@@ -58,7 +58,8 @@ async fn once(dialer: &Dialer, targets: &[&Arc<Target>], reader: &Reader, limit:
     join_all(surveys).await
 }
 
-/// Connects to a server. If `has_rivals`, it must also respond before its login may hold up the others.
+/// Connects to a server. If `has_rivals`, the server must also respond first, so that its login cannot delay the logins
+/// at the other servers.
 async fn connect(
     dialer: &Dialer,
     target: &Arc<Target>,

@@ -1,4 +1,4 @@
-//! The groups of one worker, by identity.
+//! The groups of sessions that may share connections on one worker, by identity.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -25,9 +25,9 @@ pub struct Groups {
     resources: Rc<Resources>,
     workers: usize,
     anonymous: Rc<Group>,
-    /// By the keyed hash of name and password as they were sent. The name alone is not enough. After Alice has changed
-    /// a stolen password, the thief's session could otherwise go on using the connections that she opens with the new
-    /// one.
+    /// Indexed by the keyed hash of name and password as they were sent. The name alone is not enough. After Alice has
+    /// changed a stolen password, the attacker's session could otherwise go on using the connections that she opens
+    /// with the new one.
     logged_in: RefCell<HashMap<blake3::Hash, Weak<Group>>>,
     /// Random, and used for nothing else.
     key: Zeroizing<[u8; 32]>,
@@ -42,7 +42,8 @@ impl Groups {
         Self { resources, workers, anonymous, logged_in: RefCell::default(), key: Zeroizing::new(rand::rng().random()) }
     }
 
-    /// Returns the number of a bind. It must be drawn before the bind is sent, because answers arrive in any order.
+    /// Returns the serial number for a bind. It must be taken before the bind is sent, because answers arrive in any
+    /// order.
     pub fn next_serial(&self) -> Serial {
         self.resources.next_serial()
     }
@@ -103,12 +104,13 @@ impl Groups {
         Ok(Attachment::Own(own, membership))
     }
 
-    /// Makes sessions share while connections are short. Never returns.
+    /// Makes sessions share connections while connections are scarce. Never returns.
     pub async fn watch_pool_pressure(&self) {
         pool_pressure::run(&self.resources).await;
     }
 
-    /// Returns whether the servers have room for a connection for each anonymous listing, and the mode lets it be used.
+    /// Returns whether anonymous sessions share connections only for lookups. That is the case if the servers have room
+    /// for a separate connection for each search with a large result, and the mode allows it.
     pub fn shares_only_lookups(&self) -> bool {
         let has_room =
             || self.resources.pool.routing.targets().iter().all(|target| target.state.capacity.has_room_to_spare());

@@ -24,7 +24,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// upstream leads back to the proxy, whose checks would otherwise report a refused connection instead of the mistake.
 pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep: impl Fn()) {
     let reachability = &dialer.reachability;
-    // They overlap, so that a server that drops packets is noticed as soon as it is back.
+    // The probes overlap, so that a server that drops packets is noticed as soon as it is back.
     let mut probes = FuturesUnordered::new();
     let mut last_probe: Option<ProcessTick> = None;
     let mut has_probe_failed = false;
@@ -50,7 +50,7 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep:
             }
             is_requested = false;
             last_probe = Some(now);
-            // One probe at a time waits as long as a client would, so that a slow server opens the port too.
+            // One probe at a time waits as long as a client would, so that even a slow server reopens the proxy's port.
             let is_patient = !std::mem::replace(&mut has_patient_probe, true);
             let limit =
                 if is_patient { targets.connection_wait() } else { targets.policy.connect_timeout_seconds.duration() };

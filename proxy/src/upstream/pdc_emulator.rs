@@ -1,4 +1,4 @@
-//! Warns if the soft lockout reads its counters at a domain controller of Windows that does not show all failures.
+//! Warns if soft lockout reads failure counts from a Windows domain controller that does not show all failures.
 
 use std::sync::Arc;
 

@@ -13,7 +13,7 @@ struct State {
     is_cut_off: bool,
     /// Counts the probes that have reached a server.
     successes: u64,
-    /// The listeners that close their port, and how many of them have not done so.
+    /// The number of listeners that close their port during an outage, and how many of them have not done so yet.
     ports: usize,
     open_ports: usize,
 }
@@ -69,7 +69,7 @@ impl Reachability {
         self.state.send_modify(|state| state.successes += 1);
     }
 
-    /// Returns true if that is a change.
+    /// Returns true if the state has changed.
     pub(super) fn set_cut_off(&self, is_cut_off: bool) -> bool {
         self.state.send_if_modified(|state| std::mem::replace(&mut state.is_cut_off, is_cut_off) != is_cut_off)
     }

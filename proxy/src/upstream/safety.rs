@@ -12,14 +12,14 @@ use super::targets::Targets;
 pub struct Circumstances {
     /// True if a connected cluster member shares no hashing key with this one.
     pub has_different_key: bool,
-    /// The verdict of the weakest other member, if it is not safe.
+    /// The safety verdict of the least safe other member, if that member is not safe.
     pub weakest_member: Option<Safety>,
     pub is_bypassed: bool,
     pub now: ProcessTick,
 }
 
 impl Circumstances {
-    /// Returns those of a proxy that has no cluster and no bypass.
+    /// Returns the circumstances of a proxy that has no cluster and no bypass.
     pub fn alone(now: ProcessTick) -> Self {
         Self { has_different_key: false, weakest_member: None, is_bypassed: false, now }
     }

@@ -1,4 +1,4 @@
-//! Tells a directory server that hangs from one that is busy with a slow search, for the help desk's searches.
+//! Distinguishes a directory server that hangs from one that is busy with a slow search, for the help desk's searches.
 //!
 //! The health checks need longer, and an answer takes several searches in a row, each of which would wait for its own
 //! time limit. So a slow search starts a probe at every server. A server is silent while its probe is overdue.
@@ -60,7 +60,7 @@ impl Probes {
             probes.insert(target.name.clone(), Probe::Sent(now));
             let (this, dialer, target, reader) = (self.clone(), dialer.clone(), target.clone(), reader.clone());
             tokio::spawn(async move {
-                // An error ends the silence too: the search that waits reports its own.
+                // An error also shows that the server responds. The waiting search reports its own error.
                 let _ = unpooled_reads::probe(&dialer, &target, permit, &reader, PROBE_LIMIT).await;
                 this.end(&target.name, dialer.clock.now());
             });

@@ -32,7 +32,7 @@ struct Surveyed<'a> {
     is_down: bool,
 }
 
-/// The access to accounts, the effect of an old password, and further warnings.
+/// What was last logged: the access to accounts, the effect of an old password, and further warnings.
 type Logged = (Access, Safety, Vec<String>);
 
 /// Surveys the directories that `current` returns until the task is aborted, and reports what changes.

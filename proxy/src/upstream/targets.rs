@@ -28,12 +28,13 @@ use crate::metrics::Metrics;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Tier {
     Healthy,
-    /// It is still tried, because it may be back. In a rolling restart the second server stops before the checks have
-    /// noticed the first one's return, and for some seconds the only running server counts as down.
+    /// The server is down, but is still tried because it may be back. In a rolling restart the second server stops
+    /// before the checks have noticed the first one's return, and for some seconds the only running server counts as
+    /// down.
     Down,
-    /// It answers, but logins may fail there. That is worse for a client than waiting.
+    /// The server answers, but logins may fail there. That is worse for a client than waiting.
     Sick,
-    /// It rejects correct passwords with result 49. Even no answer from a stalled server is better.
+    /// The server rejects correct passwords with result 49. Even no answer from a stalled server is better.
     Empty,
 }
 
@@ -76,7 +77,7 @@ pub struct Targets {
     pub lockout: Option<Lockout>,
     /// True if a listener is in shadow mode.
     pub in_shadow: bool,
-    /// How long failures are remembered.
+    /// How long failures are cached.
     pub ttls: TtlRange,
     /// What the responses to binds mean.
     pub rules: VerdictRules,
@@ -135,7 +136,7 @@ impl Targets {
         Self { reader, removal, ..self.clone() }.with_servers()
     }
 
-    /// Returns the server at which the service account has an attempt of its own.
+    /// Returns the preferred server, at which the service account's password gets a separate attempt.
     pub fn preferred(&self) -> Option<&Arc<Target>> {
         let rank = |upstream: &&Arc<Endpoints>| (upstream.configured.weight == 0, upstream.configured.priority);
         self.upstreams.iter().min_by_key(rank)?.iter().next()
@@ -153,7 +154,7 @@ impl Targets {
         &self.upstreams
     }
 
-    /// Returns the servers that speak for their upstreams, see [`Endpoints::representatives`].
+    /// Returns the servers that represent their upstreams, see [`Endpoints::representatives`].
     pub fn representatives(&self) -> Vec<&Arc<Target>> {
         self.upstreams.iter().flat_map(|upstream| upstream.representatives()).collect()
     }
@@ -190,15 +191,16 @@ impl Targets {
         if order.len() == self.list.len() {
             return order;
         }
-        // All others follow, whatever their state is by now. If we listed only those that are down or sick, a server
-        // that comes up between the two passes would be in neither list, and a client would fail if it were the only
-        // one.
+        // All others follow, whatever their state is by now. If we listed only those that are down or degraded, a
+        // server that comes up between the two passes would be in neither list, and a client would fail if it were the
+        // only one.
         for target in self.order(name, counter, |_| true) {
             if !order.iter().any(|(listed, _)| Arc::ptr_eq(listed, target)) {
                 order.push((target.clone(), Tier::of_unhealthy(&target.state, now)));
             }
         }
-        // A server that lacks only its `contextCSN` may be a complete copy, unlike one that denies its base entry.
+        // A server that lacks only its `contextCSN` may be a complete copy, unlike one that reports its base entry as
+        // missing.
         order.sort_by_cached_key(|(target, tier)| (*tier, *tier == Tier::Empty && !target.state.may_be_complete()));
         // A server that has been silent for long is left out, so that in an outage clients fail at once instead of
         // waiting. A health check brings it back. Without health checks, one client a second may try it.
@@ -301,13 +303,13 @@ impl Targets {
         self.is_best(target, is_usable)
     }
 
-    /// Returns true if `target` gets clients only while a better server is down or sick.
+    /// Returns true if `target` gets clients only while a better server is down or degraded.
     pub fn is_standby(&self, target: &Arc<Target>) -> bool {
         !self.is_best(target, |_| true)
     }
 
-    /// Returns true if no server has a better priority than `target`, even if the strategy ignores priorities. The binds
-    /// that are tied to an account go by them with every strategy.
+    /// Returns true if no server has a better priority than `target`, even if the strategy ignores priorities. Binds
+    /// that are pinned to an account's server follow the priorities with every strategy.
     pub fn has_best_priority(&self, target: &Arc<Target>) -> bool {
         self.is_best_by(Strategy::Affinity, target, |_| true)
     }
@@ -405,7 +407,7 @@ impl Targets {
             return Advice::Stay;
         }
         let last_heard = address.last_heard();
-        // New clients now go to a server that lacks entries, which it may only hide.
+        // New clients now go to a server that seems to lack entries, although it may only hide them.
         let is_lost = {
             let health = address.health();
             health.is_long_silent(last_heard, now) || health.has_lost_database(now)

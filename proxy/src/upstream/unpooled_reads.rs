@@ -26,7 +26,7 @@ impl InquiryError {
     pub(super) fn is_outage(&self, target: &Target) -> bool {
         match self {
             Self::Connect(_) | Self::Read(ReadError::TakesNoBinds(_)) => true,
-            // An anonymous reader sends no bind that would show it.
+            // When accounts are read anonymously, no bind is sent that would reveal the outage.
             Self::Read(ReadError::Exchange(_)) => !target.state.is_up(),
             Self::Read(_) => false,
         }

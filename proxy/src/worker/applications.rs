@@ -1,4 +1,4 @@
-//! Finds the application of a listener, and the one behind an ID.
+//! Looks up the named application of a listener, and the application with a given ID.
 
 use bindproxy_core::store::ApplicationId;
 
@@ -8,7 +8,7 @@ use crate::config::{Application, Config};
 #[derive(Clone, Debug, Default)]
 pub struct Applications {
     named: Vec<(ApplicationId, Application)>,
-    /// In the order of `listeners`, which a reload cannot change. So a bind compares no names.
+    /// Indexed in the order of `listeners`, which a reload cannot change, so that a bind need not compare names.
     by_listener: Vec<Option<ApplicationId>>,
 }
 

@@ -1,5 +1,5 @@
 //! Limits the memory that all large requests of the process take together. Clients wait for their share in the order of
-//! arrival, so that many of them at once cannot exhaust the memory.
+//! arrival, so that many large requests at once cannot exhaust the memory.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -12,11 +12,12 @@ use bindproxy_core::time::ProcessTick;
 
 /// An anonymous session keeps its upstream connection for this long after its last operation.
 const ANONYMOUS_ATTACHMENT_IDLE: Duration = Duration::from_secs(30);
-/// While connections are short, an anonymous session keeps its connection for this long between two pages of a search.
+/// While connections are scarce, an anonymous session keeps its connection for this long between two pages of a search.
 const PAGE_PAUSE_IN_SHORTAGE: Duration = Duration::from_secs(1);
-/// Without `limits.idleTimeoutSeconds`, a client is closed after this time only if others need what it holds.
+/// Without `limits.idleTimeoutSeconds`, a client is closed after this time only if other clients need a resource that
+/// it holds.
 const IDLE_TIMEOUT_IN_SHORTAGE: Duration = Duration::from_secs(900);
-/// While connections are short, the time limit for the next step of a SASL exchange. Each exchange holds an upstream
+/// While connections are scarce, the time limit for the next step of a SASL exchange. Each exchange holds an upstream
 /// connection, and anybody can start one without an account and never finish it.
 const SASL_STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -319,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shortage_closes_only_the_idle_clients_that_hold_what_is_short() {
+    fn a_shortage_closes_only_the_idle_clients_that_hold_the_scarce_resource() {
         let full = TimeLimits { upstream_is_nearly_full: true, ..CALM };
         assert_eq!(command_after(899, Phase::Idle, true, full), None);
         assert_eq!(command_after(900, Phase::Idle, true, full), Some(Command::CloseIdle));
@@ -330,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configured_idle_timeout_holds_with_and_without_a_shortage() {
+    fn a_configured_idle_timeout_applies_with_and_without_a_shortage() {
         let minute = TimeLimits { idle: Some(Duration::from_secs(60)), ..CALM };
         assert_eq!(command_after(60, Phase::Idle, false, minute), Some(Command::CloseIdle));
         let never = TimeLimits { idle: Some(Duration::ZERO), clients_are_many: true, ..CALM };

@@ -24,8 +24,8 @@ use crate::upstream::targets::Targets;
 /// The largest expected difference between the clocks of two members. Generous for the network of one site.
 pub const CLOCKS_APART: Duration = Duration::from_millis(10);
 
-/// Waits until a purge no longer voids new failures. In a cluster it is stamped [`CLOCKS_APART`] ahead, so a wrong
-/// password that is sent right after a flush or a password change would not be remembered.
+/// Waits until a purge no longer invalidates new failures. In a cluster, the purge's timestamp is [`CLOCKS_APART`] in
+/// the future, so an incorrect password that is sent right after a flush or a password change would not be cached.
 pub async fn await_purge() {
     tokio::time::sleep(CLOCKS_APART + Duration::from_millis(1)).await;
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The placeholder for the name of the reader account in messages that can be read without a token.
+/// The placeholder for the name of the service account in messages that can be read without a token.
 pub const READER: &str = "READER";
 
 /// The access to the state of accounts at one upstream.
@@ -18,11 +18,12 @@ pub struct Access {
 pub enum AccessReason {
     /// The state of accounts can be read.
     Readable,
-    /// The same, but the directory does not record when a password was changed, so any change of an entry counts as one.
+    /// The state of accounts can be read, but the directory does not record when a password was changed, so any change
+    /// of an entry counts as a password change.
     NotTracked,
-    /// The reader account may not see the state of the others.
+    /// The service account may not read the state of other accounts.
     NoRights,
-    /// The directory refuses the name or the password of the reader account.
+    /// The directory rejects the name or the password of the service account.
     CredentialsRefused,
     /// The directory cannot be asked, or does not tell the state of accounts. Unknown reasons of later versions are read
     /// as this one.

@@ -7,7 +7,7 @@
 pub const VALID_SPEC: &str = "the spec is valid";
 /// Precedes each remark that follows the summary.
 pub const SEPARATOR: &str = "; ";
-/// The beginning of a remark in `Available` that makes no condition false.
+/// The prefix of a warning in the message of `Available`. Such a warning does not make any condition false.
 pub const WARNING: &str = "warning: ";
 
 /// Returns the warnings in the message of `Accepted=True`.

@@ -19,7 +19,8 @@ pub use self::state_file::{StateFileReport, UnreadFile, UnreadReason};
 pub use self::unprotected_reason::UnprotectedReason;
 pub use self::upstream_reason::UpstreamReason;
 
-/// The end of [`PodStatus::config_error`] while a change waits for one of its servers. The operator replaces it.
+/// The end of [`PodStatus::config_error`] while a configuration change is pending because one of its servers does not
+/// work yet. The operator replaces it.
 pub const HOW_TO_INSIST: &str = "to apply it anyway, run `bindproxy reload --force` or send SIGHUP";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +40,7 @@ pub struct PodStatus {
     /// True if new clients are accepted.
     pub ready: bool,
     pub draining: bool,
-    /// True if it has never reached a directory server although another member has, so that
+    /// True if the pod is kept unready: it has never reached a directory server although another member has, so
     /// `/readyz?requireDirectory=true` fails.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub held_back: bool,
@@ -74,7 +75,7 @@ pub struct UpstreamHealth {
     /// The access to the state of accounts. Absent without `directory`, and until the server was asked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accounts: Option<Access>,
-    /// The effect of an old password on its owner's account.
+    /// The effect of an old password on the user's account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lockout: Option<Safety>,
     /// The servers that `discover` has found. The upstream is up while one of them is.
@@ -116,7 +117,7 @@ pub enum MemberState {
     Alive,
     /// A connection is missing. A member without any is forgotten after a minute.
     Suspect,
-    /// It said goodbye.
+    /// The member has announced that it is leaving.
     Left,
     /// A state that only a later version knows.
     #[serde(other)]

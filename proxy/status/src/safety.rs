@@ -1,4 +1,4 @@
-//! Whether an old password on a device can lock its owner's account.
+//! Whether an old password on a device can lock the user's account.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -14,21 +14,22 @@ const UNPROTECTED: &str = "not every account is protected";
 pub enum Safety {
     /// No policy that is configured or can be read locks an account.
     NoLockout,
-    /// One old password costs `failures` of the `max_failures` that lock an account. An account stays open with up to
-    /// `old_passwords` different old passwords on its owner's devices.
+    /// One old password costs `failures` of the `max_failures` that lock an account. An account stays unlocked with up
+    /// to `old_passwords` different old passwords on the user's devices.
     Safe { failures: u32, max_failures: u32, old_passwords: u32 },
-    /// One old password is enough to lock the account. `failures` is `None` if they add up without end, because the
-    /// proxy lets the password through again before the directory has forgotten the last failure.
+    /// One old password is enough to lock the account. `failures` is `None` if the failures accumulate without limit,
+    /// because the proxy lets the password through again before the directory has forgotten the last failure.
     ThresholdTooLow { failures: Option<u32>, max_failures: u32 },
     /// Every bind of a listener in shadow mode reaches the directory.
     Shadow,
     /// `bindproxy bypass` forwards every bind for a limited time.
     Bypass,
-    /// For some account, the proxy does not see enough to keep it open. With other domains, that is not known.
+    /// For some account, the proxy cannot read enough to prevent a lockout. For accounts of other domains, the risk is
+    /// unknown.
     Unprotected { gap: UnprotectedReason },
     /// `directory` is configured, but shows no policy.
     PolicyUnreadable,
-    /// The server takes no binds, so it locks nobody, and it does not show whether its accounts can be read.
+    /// The server accepts no binds, so it locks no account, and it does not show whether its accounts can be read.
     Down,
     /// `directory` is configured, and the first read after a start or a reload has not ended yet.
     Pending,
@@ -52,8 +53,8 @@ impl Safety {
         }
     }
 
-    /// Returns whether an account is known to be at risk. Shadow mode, an unknown policy and a server that is down are
-    /// neither this nor safe.
+    /// Returns whether an account is known to be at risk. Shadow mode, an unknown policy and a server that is down
+    /// count as neither at risk nor safe.
     pub fn is_at_risk(self) -> bool {
         match self {
             // An old password of a trusted domain is remembered like any other. Only that domain's policy is unknown.
@@ -85,7 +86,7 @@ impl Safety {
         }
     }
 
-    /// Returns the first of the worst.
+    /// Returns the worst verdict, or the first of several equally bad ones.
     pub fn worst(all: impl Iterator<Item = Self>) -> Option<Self> {
         all.min_by_key(|safety| Reverse(safety.severity()))
     }

@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reason_of_a_later_version_is_read() {
+    fn an_unknown_reason_from_a_later_version_can_be_parsed() {
         let read: UpstreamReason = serde_json::from_str("\"QuotaExceeded\"").unwrap();
         assert_eq!(read, UpstreamReason::Unavailable);
         assert_eq!(serde_json::to_string(&UpstreamReason::DNSFailed).unwrap(), "\"DNSFailed\"");

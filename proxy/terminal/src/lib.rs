@@ -8,7 +8,7 @@ use std::fmt::{self, Write as _};
 /// The most bytes of an untrusted text that are shown.
 const MAX_SHOWN_BYTES: usize = 256;
 
-/// The same for an explanation of ours that quotes such texts, and ends with the remedy.
+/// The maximum number of bytes shown for one of our explanations, which quotes untrusted text and ends with the fix.
 const MAX_EXPLANATION_BYTES: usize = 1024;
 
 /// Returns true for control characters, line and paragraph separators, and invisible characters such as those that
@@ -104,7 +104,7 @@ mod tests {
     const HOSTILE: &str = "a\u{202e}b\u{2028}\u{1b}[2J\u{9b}\nc";
 
     #[test]
-    fn every_form_escapes_the_same_characters() {
+    fn every_escaping_function_escapes_the_same_characters() {
         let one_line = r"a\u{202e}b\u{2028}\u{1b}[2J\u{9b}\nc";
         assert_eq!([safe, explanation, whole].map(|escape| escape(HOSTILE)), [one_line; 3]);
         assert_eq!(lines(HOSTILE), one_line.replace("\\n", "\n"));
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_name_or_an_explanation_is_cut() {
+    fn only_a_name_or_an_explanation_is_truncated() {
         let lengths = [safe, explanation, whole].map(|escape| escape(&"a".repeat(5_000)).chars().count());
         assert_eq!(lengths, [257, 1_025, 5_000]);
     }

@@ -57,7 +57,7 @@ impl Member {
         Self { shared, settings }
     }
 
-    /// Records that the directory has refused this password, and that the client has then repeated it that many times.
+    /// Records that the directory has rejected this password, and that the client has then repeated it `again` times.
     fn refused(&self, name: &str, password: &str, again: u64) {
         let now = self.shared.gate.time().now();
         let cache = self.shared.gate.cache();
@@ -123,7 +123,7 @@ impl Peers for Others {
     fn gather(&self, query: Option<Vec<u8>>, limit: Duration) -> Awaited<'_, Gathered> {
         assert!(limit < Duration::from_secs(15), "the HTTP request ends then");
         Box::pin(async move {
-            // What is not there yet when the handler begins to wait.
+            // Yield, so that the replies are not ready yet when the handler begins to wait.
             tokio::task::yield_now().await;
             *self.barriers.lock() += usize::from(query.is_none());
             let mut gathered = Gathered::default();
@@ -193,7 +193,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// `corp-0` is asked.
+    /// Creates a cluster in which `corp-0` receives the API requests.
     fn new(others: &[(&'static str, Manner)]) -> Self {
         let own = Member::new(1);
         let members = others.iter().map(|(name, manner)| (*name, *manner, Member::new(1))).collect();
@@ -203,7 +203,7 @@ impl Cluster {
         Self { own, others, server }
     }
 
-    /// One member more that answers, one of a later version, and one that is gone.
+    /// A cluster with three other members: one that answers, one of a later version, and one that does not answer.
     fn usual() -> Self {
         Self::new(&[("corp-3", Manner::Later), ("corp-1", Manner::Same), ("corp-2", Manner::Gone)])
     }
@@ -246,7 +246,7 @@ fn a_flush_names_the_members_that_acknowledged_it_and_the_unreachable_ones() {
 }
 
 #[test]
-fn a_short_hash_is_flushed_wherever_it_is_known() {
+fn a_flush_by_short_hash_clears_the_name_on_every_member_that_knows_it() {
     let cluster = Cluster::usual();
     let short = cluster.own.short(ALICE);
     cluster.own.refused(ALICE, "one", 1);
@@ -272,7 +272,7 @@ fn a_short_hash_is_flushed_wherever_it_is_known() {
 }
 
 #[test]
-fn an_explanation_is_merged_and_shows_what_differs() {
+fn explain_merges_the_members_answers_and_shows_where_they_differ() {
     let cluster = Cluster::usual();
     cluster.own.refused(ALICE, "one", 3);
     cluster.member("corp-1").refused(ALICE, "one", 5);
@@ -321,7 +321,7 @@ fn explain_claims_that_no_failure_passed_only_if_every_member_sent_its_record() 
 }
 
 #[test]
-fn a_member_finds_a_name_behind_a_thousand_busier_ones() {
+fn explain_finds_a_device_on_a_member_that_has_a_thousand_busier_ones() {
     let cluster = Cluster::new(&[("corp-1", Manner::Same)]);
     (0..1_100).for_each(|number| cluster.member("corp-1").refused(&format!("cn=busy-{number}"), "one", 3));
     cluster.member("corp-1").refused(ALICE, "one", 2);
@@ -351,7 +351,7 @@ fn a_short_hash_is_explained_by_any_member_that_knows_it() {
 }
 
 #[test]
-fn offenders_add_up_over_members_with_their_names() {
+fn offenders_are_summed_across_members_and_keep_their_names() {
     let cluster = Cluster::usual();
     cluster.own.refused(ALICE, "one", 3);
     cluster.own.refused("cn=bob", "one", 4);
@@ -381,7 +381,7 @@ fn offenders_add_up_over_members_with_their_names() {
 }
 
 #[test]
-fn the_report_adds_up_over_members() {
+fn the_report_sums_the_counts_of_all_members() {
     let cluster = Cluster::usual();
     cluster.own.refused(ALICE, "one", 3);
     cluster.member("corp-1").refused(ALICE, "one", 5);
@@ -393,7 +393,7 @@ fn the_report_adds_up_over_members() {
         member.refused(ALICE, "two", 3);
     }
     let report = cluster.get("/api/v1/report?days=2");
-    // Both have seen the same device, so it is one lockout.
+    // Both members have seen the same device, so it counts as one prevented lockout.
     assert_eq!(report["total"], json!({"refused": 18, "forwarded": 0, "lockoutsPrevented": 1}), "{report}");
     assert_eq!(report["byDay"].as_array().map(Vec::len), Some(1));
     assert_eq!(report["devices"]["offenders"].as_array().map(Vec::len), Some(2));
@@ -445,7 +445,7 @@ fn status_shows_the_members() {
 }
 
 #[test]
-fn only_modes_that_are_known_can_differ() {
+fn status_warns_of_differing_cache_modes_only_for_members_whose_mode_is_known() {
     let cluster = Cluster::new(&[("corp-1", Manner::Later), ("corp-2", Manner::Earlier), ("corp-3", Manner::Gone)]);
     assert_eq!(cluster.get("/api/v1/status")["warnings"], Value::Null);
     let mixed = |listener: &str| ModeReport { mode: Mode::Mixed, shadow_listeners: vec![listener.to_owned()] };
@@ -458,7 +458,7 @@ fn only_modes_that_are_known_can_differ() {
 }
 
 #[test]
-fn statusz_shows_the_members_and_nothing_of_what_they_know() {
+fn statusz_shows_the_members_but_none_of_their_cached_data() {
     let cluster = Cluster::usual();
     cluster.own.refused(ALICE, "one", 3);
     let report = cluster.get("/statusz");

@@ -236,7 +236,7 @@ struct Server {
     standstill: Option<mpsc::Sender<()>>,
 }
 
-/// The time by which a server's timers go.
+/// The clock that drives a server's timers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Time {
     Real,
@@ -252,7 +252,7 @@ impl Server {
         Self::serving(None, Time::Given)
     }
 
-    /// With another API than the stand-in.
+    /// Starts a server, optionally with another API than the stand-in.
     fn serving(other: Option<Arc<dyn AdminApi>>, time: Time) -> Self {
         let clock = Clock::start();
         let metrics = Arc::new(Metrics::new(&["ldap".to_owned()], &["dc1".to_owned()]));
@@ -321,7 +321,7 @@ impl Server {
         }
     }
 
-    /// Lets nearly `limit` pass, sees that `streams` still wait, and lets the rest pass.
+    /// Advances the clock by almost `limit`, checks that `streams` are still waiting, and then advances it by the rest.
     fn let_wait_for(&self, limit: Duration, streams: &[TcpStream]) {
         self.catch_up();
         self.advance(limit - MOMENT);
@@ -419,7 +419,7 @@ impl Answer {
 }
 
 #[test]
-fn health_follows_the_life_of_the_process() {
+fn health_endpoints_reflect_startup_draining_and_a_stalled_event_loop() {
     let server = Server::start();
     let codes = || ["/livez", "/readyz", "/startupz"].map(|path| server.get(path).status);
     assert_eq!(codes(), [200, 503, 503], "before the listeners are open");
@@ -436,7 +436,7 @@ fn health_follows_the_life_of_the_process() {
 }
 
 #[test]
-fn metrics_are_prometheus_text_and_fresh() {
+fn metrics_are_served_as_prometheus_text_and_are_up_to_date() {
     let server = Server::start();
     server.cache.metrics.bind(BindDecision::CacheRejected, BindResult::InvalidCredentials);
     let answer = server.get("/metrics");
@@ -467,7 +467,7 @@ fn configz_shows_the_hash_and_why_the_last_reload_was_rejected() {
 }
 
 #[test]
-fn statusz_has_the_names_that_an_operator_reads() {
+fn statusz_has_the_field_names_that_the_operator_reads() {
     let server = Server::start();
     let expected = json!({
         "version": "0.1.0", "configHash": "abc123", "configError": null, "ready": true, "draining": false,
@@ -563,7 +563,7 @@ const GUARDED: [&str; 5] =
     ["/api/v1/check", "/api/v1/sprays", "/api/v1/status", "/api/v1/offenders", "/api/v1/explain?name=~1a2b3c4d"];
 
 #[test]
-fn with_a_token_the_api_asks_for_it_and_the_rest_stays_open() {
+fn a_configured_token_is_required_for_the_api_but_not_for_the_other_paths() {
     let server = Server::start();
     server.set_token("open-sesame-1");
     for path in GUARDED {
@@ -588,7 +588,7 @@ fn with_a_token_the_api_asks_for_it_and_the_rest_stays_open() {
 }
 
 #[test]
-fn without_a_token_only_loopback_and_local_names_may_ask() {
+fn without_a_token_the_api_accepts_only_loopback_clients_and_local_host_names() {
     let mut server = Server::start();
     let foreign = "GET /api/v1/status HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n";
     let answer = server.raw(foreign.as_bytes());
@@ -622,7 +622,8 @@ fn clients_that_hold_connections_do_not_block_health_checks() {
     for stream in &mut silent {
         stream.write_all(b"GET /livez HT").expect("half a request");
     }
-    // Far less time is given than a head may take. The age of a connection goes by the real clock.
+    // The test clock advances by far less than the timeout for a request header. The age of a connection is measured by
+    // the real clock.
     until_true("the oldest connection to be closed", PATIENCE, || {
         let mut check = server.connect();
         check.write_all(b"GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").expect("sent");
@@ -634,9 +635,9 @@ fn clients_that_hold_connections_do_not_block_health_checks() {
         !waits(&silent[0])
     });
     assert!(!matches!(socket::read(&mut silent[0], &mut [0]), Ok(1..)), "an answer to half a request");
-    // Not at once, because its request may have been on the way.
+    // The connection is not closed at once, because its request may still have been on the way.
     assert!(since.elapsed() > Duration::from_millis(900), "{:?}", since.elapsed());
-    // The oldest made room, the newest is still there.
+    // The oldest connection was closed to make room, and the newest is still open.
     silent[63].write_all(b"TP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").expect("the other half");
     assert_eq!(Answer::read(&mut silent[63]).status, 200);
 }
@@ -696,7 +697,7 @@ fn shutdown_ends_idle_connections_and_closes_the_port() {
 }
 
 #[tokio::test]
-async fn the_error_for_a_port_in_use_names_its_field() {
+async fn the_error_for_a_port_in_use_names_the_configuration_field() {
     let taken = listen("admin.address", SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).expect("a port");
     let address = taken.local_addr().expect("an address");
     let told = listen("admin.address", address).expect_err("busy").to_string();
@@ -706,7 +707,7 @@ async fn the_error_for_a_port_in_use_names_its_field() {
 
 /// No answer repeats a secret, even if the request has it in the wrong place.
 #[test]
-fn no_answer_holds_a_secret() {
+fn no_response_contains_a_secret() {
     let server = Server::start();
     server.set_token("tok-s3cret");
     let secrets = ["tok-s3cret", "pass-s3cret"];
@@ -749,7 +750,7 @@ fn run(verb: Verb, options: &AdminArgs) -> Result<(Outcome, String), String> {
 }
 
 #[test]
-fn the_commands_show_what_the_api_says() {
+fn the_commands_print_the_data_that_the_api_returns() {
     let server = Server::start();
     let options = server.options();
     let (outcome, status) = run(Verb::Status, &options).expect("answered");
@@ -777,7 +778,7 @@ fn the_commands_show_what_the_api_says() {
 }
 
 #[test]
-fn a_check_names_what_is_wrong_and_fails() {
+fn a_failing_check_reports_the_problem_and_exits_with_an_error() {
     let server = Server::start();
     let check = || run(Verb::Check, &server.options()).expect("answered");
     assert_eq!(check(), (Outcome::Done, "ok    dc1 (dc1:636)\n".to_owned()));
@@ -787,7 +788,7 @@ fn a_check_names_what_is_wrong_and_fails() {
 }
 
 #[test]
-fn the_report_has_three_forms() {
+fn the_report_is_available_as_text_json_and_csv() {
     let server = Server::start();
     assert_eq!(server.get("/api/v1/report").json()["days"], 7);
     let show = |verb, output| run(verb, &AdminArgs { output, ..server.options() });
@@ -843,7 +844,7 @@ fn the_commands_say_what_to_do_when_they_fail() {
 }
 
 #[test]
-fn the_commands_recognise_a_server_that_is_not_bindproxy() {
+fn the_commands_recognize_a_server_that_is_not_bindproxy() {
     let answers = [
         "HTTP/1.1 404 Not Found\r\nContent-Length: 2\r\n\r\nno",
         "220 mail.example ESMTP\r\n",

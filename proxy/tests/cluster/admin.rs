@@ -1,4 +1,4 @@
-//! The admin API of one member, answered by all.
+//! The admin API of one member, with data from all members.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ impl Member {
 }
 
 #[tokio::test(flavor = "current_thread")]
-async fn any_member_answers_for_all() {
+async fn the_admin_api_of_any_member_answers_for_the_whole_cluster() {
     let directory = directory().await;
     let mut members = cluster(3, "Lease", &directory).await;
     eventually("all have dialled each other", || {
@@ -65,8 +65,8 @@ async fn any_member_answers_for_all() {
     // A member that has acknowledged the flush has applied it, so the test does not wait.
     assert_eq!(members.iter().map(Member::entries).collect::<Vec<_>>(), [0, 0, 0]);
 
-    // Members' clocks differ by less than this; an attempt that seems to have begun before the flush
-    // says nothing.
+    // Wait longer than the members' clocks can differ. An attempt that seems to have begun before the flush would prove
+    // nothing.
     tokio::time::sleep(Duration::from_millis(100)).await;
     assert_eq!(members[1].bind(ALICE, "stale").await, 49);
     eventually("the entry is everywhere", || members.iter().all(|member| member.entries() == 1)).await;

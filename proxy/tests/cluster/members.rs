@@ -94,7 +94,7 @@ async fn a_query_reaches_all_members_and_names_those_that_do_not_answer() {
 }
 
 #[tokio::test]
-async fn the_last_strict_member_owns_all_names() {
+async fn the_last_member_with_strict_coordination_coordinates_all_names() {
     let directory = directory().await;
     let mut members = cluster(2, "Strict", &directory).await;
     let gone = members.pop().unwrap();
@@ -121,7 +121,7 @@ mod slow {
     /// Slow, because the first member waits for the second until its join times out.
     #[tokio::test]
     #[ignore = "make test-slow"]
-    async fn a_new_member_has_all_entries_before_it_serves_and_one_that_leaves_is_not_suspected() {
+    async fn a_new_member_gets_all_entries_before_serving_and_a_leaving_member_is_not_suspected() {
         let directory = directory().await;
         let files = Arc::new(Scratch::new("members"));
         let cluster = Cluster::new(files.path(), CLUSTER, 2);
@@ -137,7 +137,7 @@ mod slow {
         assert_eq!(late.entries(), 50);
         assert_eq!(late.metric("bindproxy_cluster_joined{complete=\"true\"}"), 1.0);
         eventually("both dial each other", || first.metric("bindproxy_cluster_links{direction=\"out\"}") == 1.0).await;
-        // What the first learns is handed over even if it comes in the last moment.
+        // The first member hands over a failure even if it records it just before leaving.
         assert_eq!(first.bind(ALICE, "stale").await, 49);
         first.stop();
         assert_eq!(late.entries(), 51);

@@ -26,13 +26,14 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::world::{ALICE, CLUSTER, directory, start, write};
 
-/// Together with their long answers, so many facts overflow the connection's queue and the kernel's buffers.
+/// Together with their long answers, this many facts overflow the connection's queue and the kernel's buffers.
 const FACTS: usize = 4_000;
-/// A message carries equal answers only once. With so many different ones, no two facts in a message share an answer.
+/// A message carries identical answers only once. With this many different answers, no two facts in a message share
+/// one.
 const ANSWERS: usize = 200;
 
 #[tokio::test]
-async fn a_member_that_is_stopped_is_suspected_though_its_connections_stay_open() {
+async fn a_frozen_member_is_suspected_although_its_connections_stay_open() {
     let directory = directory().await;
     let files = Arc::new(Scratch::new("members"));
     let cluster = Cluster::new(files.path(), CLUSTER, 2);

@@ -60,7 +60,7 @@ fn messages_are_encoded_exactly_as_in_their_golden_frames() {
 #[test]
 fn every_kind_of_message_has_a_golden_frame_and_every_frame_a_sample() {
     let written: BTreeSet<u8> = samples::all().iter().map(|(_, message)| encoded(message)[4]).collect();
-    // Without a gap: a kind of which there is no sample would leave one.
+    // The kinds must have no gap, because a gap would mean that a kind has no sample.
     assert_eq!(written, (0x01..=0x17).chain(0x98..=0x99).collect());
     assert_eq!(wire::decode(&[0x18, 0]), Err(wire::DecodeError::Kind(0x18)), "a new kind needs a sample");
     let named: BTreeSet<String> = samples::all().iter().map(|(name, _)| format!("{name}.bin")).collect();

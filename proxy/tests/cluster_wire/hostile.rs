@@ -14,7 +14,7 @@ fn frames() -> Vec<(&'static str, Vec<u8>)> {
     samples::all().into_iter().map(|(name, message)| (name, frame(message))).collect()
 }
 
-/// Decodes `frame`, and checks that the result holds no more than the frame has bytes for.
+/// Decodes `frame`, and checks that the result contains no more data than the frame's size allows.
 fn read(frame: &[u8]) -> Result<Message, DecodeError> {
     let message = wire::decode(frame)?;
     match &message {
@@ -43,7 +43,7 @@ fn a_truncated_frame_is_never_read_as_a_message() {
 }
 
 #[test]
-fn every_flipped_bit_is_an_error_or_a_message() {
+fn flipping_any_bit_yields_an_error_or_a_valid_message() {
     let mut messages = 0;
     for (_, frame) in frames() {
         for bit in 0..frame.len() * 8 {
@@ -55,7 +55,7 @@ fn every_flipped_bit_is_an_error_or_a_message() {
             if matches!(message, Message::Unknown(_)) {
                 continue;
             }
-            // Whatever was read can be written, and means the same.
+            // Any message that was decoded can be encoded again with the same meaning.
             wire::encode(&message, &mut out).unwrap();
             assert_eq!(wire::decode(&out[LENGTH_FIELD_BYTES..]).as_ref(), Ok(&message));
         }
@@ -127,7 +127,7 @@ fn a_faulty_member_cannot_send_a_success_or_an_expiry_that_overflows() {
 }
 
 #[test]
-fn no_error_quotes_a_digest() {
+fn no_decoding_error_contains_a_digest() {
     for (name, message) in samples::all() {
         // The keys of the samples count upwards: 40, 41, 42 in hexadecimal or 64, 65, 66 in decimal.
         let printed = format!("{message:?}");

@@ -19,7 +19,7 @@ fn frame(message: &Message) -> Vec<u8> {
 }
 
 #[test]
-fn addresses_of_both_families_keep_their_bytes() {
+fn the_encoding_of_ipv4_and_ipv6_addresses_is_stable() {
     let message = list(&["192.0.2.1:7946", "[2001:db8::2]:7946"]);
     let bytes = [&[KIND, 0][..], include_bytes!("../../fuzz/corpus/introductions/two-members")].concat();
     assert_eq!(frame(&message), bytes);
@@ -27,7 +27,7 @@ fn addresses_of_both_families_keep_their_bytes() {
 }
 
 #[test]
-fn a_list_that_is_too_long_is_cut() {
+fn a_list_that_is_too_long_is_truncated() {
     let long = frame(&list(&vec!["192.0.2.1:7946"; 10_000]));
     assert_eq!(wire::decode(&long), Ok(list(&["192.0.2.1:7946"; MAX_INTRODUCTIONS])));
 }
@@ -41,7 +41,7 @@ fn a_truncated_list_is_skipped() {
 }
 
 #[test]
-fn addresses_at_which_no_member_can_be_are_left_out() {
+fn addresses_that_cannot_belong_to_a_member_are_omitted() {
     let odd = frame(&list(&["192.0.2.1:7946", "192.0.2.1:0", "0.0.0.0:7946", "[::]:7946", "224.0.0.1:7946"]));
     assert_eq!(wire::decode(&odd), Ok(list(&["192.0.2.1:7946"])));
 }

@@ -14,7 +14,7 @@ fn frame(message: &Message) -> Vec<u8> {
     out[LENGTH_FIELD_BYTES..].to_vec()
 }
 
-/// Facts as another version writes them: no verdicts but one, then these runs.
+/// Decodes facts as another version might write them: a single verdict, then these runs of records.
 fn facts(runs: &[(u8, u16, &[Vec<u8>])]) -> Result<Message, DecodeError> {
     let verdict = samples::verdict(49, "");
     let mut frame = [&[0x03, 0][..], &samples::SENT.0.to_le_bytes(), &[1, 0]].concat();
@@ -41,7 +41,7 @@ fn appended(record: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn records_with_more_fields_are_read_as_far_as_they_are_known() {
+fn unknown_trailing_fields_of_a_record_are_ignored() {
     let verdict = samples::verdict(49, "");
     let (first, first_record) = one(samples::failure(1, &verdict), 59);
     let (second, second_record) = one(samples::failure(2, &Arc::clone(&verdict)), 59);
@@ -65,7 +65,7 @@ fn records_that_lack_a_field_are_refused() {
 }
 
 #[test]
-fn facts_of_an_optional_kind_are_skipped_and_others_are_not() {
+fn unknown_facts_are_skipped_only_if_their_kind_is_optional() {
     let (fact, record) = one(samples::failure(1, &samples::verdict(49, "")), 59);
     let read = facts(&[(0x84, 3, &[vec![1, 2, 3], vec![4, 5, 6]]), (1, 59, &[record])]);
     assert_eq!(read, Ok(Message::Facts { sent: samples::SENT, facts: vec![fact] }));

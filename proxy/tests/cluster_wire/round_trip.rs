@@ -22,7 +22,7 @@ use proptest::prelude::*;
 
 use super::samples;
 
-/// What a stamp has room for.
+/// The latest time that fits into a stamp.
 const LATEST: u64 = (1 << 44) - 1;
 
 fn tick() -> impl Strategy<Value = Tick> {
@@ -41,7 +41,7 @@ fn digest() -> impl Strategy<Value = Digest> {
     any::<[u8; 16]>().prop_map(Digest)
 }
 
-/// Few enough that facts share them, in part through one allocation.
+/// Generates few enough verdicts that facts share them, sometimes as the same allocation.
 fn any_verdict() -> impl Strategy<Value = Arc<Verdict>> {
     let shared: Vec<_> = (0..6).map(|number| samples::verdict(49, &"x".repeat(number))).collect();
     prop_oneof![
@@ -240,7 +240,7 @@ proptest! {
 }
 
 #[test]
-fn a_great_many_facts_are_cut_into_frames_that_can_be_written() {
+fn a_long_list_of_facts_is_split_into_frames_that_fit() {
     let verdict = samples::verdict(49, "wrong");
     let facts: Vec<Fact> = (0..20_000).map(|number| samples::failure((number % 100) as u8, &verdict)).collect();
     for budget in [MAX_PUSH_BYTES, MAX_FRAME_BYTES] {
@@ -301,10 +301,10 @@ mod slow {
     proptest! {
         #![proptest_config(ProptestConfig { cases: 512, failure_persistence: None, ..ProptestConfig::default() })]
 
-        /// As many as fit and not one more, whatever the facts are.
+        /// Each frame holds as many facts as fit and no more, whatever the facts are.
         #[test]
         #[ignore = "make test-slow"]
-        fn facts_are_cut_where_the_frame_ends(facts in vec(facts(), 0..6), budget in 5_000_usize..80_000) {
+        fn each_frame_is_filled_with_as_many_facts_as_fit(facts in vec(facts(), 0..6), budget in 5_000_usize..80_000) {
             let facts = facts.concat();
             let fitting = wire::facts_that_fit(&facts, budget);
             let length = |count: usize| {

@@ -13,7 +13,7 @@ fn problems(listener: &str, upstream: &str) -> Vec<String> {
 const ENCRYPTED: &str = "host: dc1, tls: {mode: LDAPS, caFile: ca.crt}";
 
 #[test]
-fn a_listener_for_other_hosts_must_state_that_it_accepts_cleartext() {
+fn a_listener_reachable_from_other_hosts_must_allow_cleartext_explicitly() {
     for upstream in [ENCRYPTED, "socket: /run/slapd/ldapi"] {
         assert_eq!(problems("address: '[::]:389'", upstream), ["listeners[0].tls"]);
         assert_eq!(problems("address: '[::]:389', tls: StartTLS", upstream), ["listeners[0].requireTLS"]);
@@ -25,13 +25,13 @@ fn a_listener_for_other_hosts_must_state_that_it_accepts_cleartext() {
 }
 
 #[test]
-fn a_local_listener_or_a_cleartext_upstream_needs_no_statement() {
+fn a_local_listener_or_a_cleartext_upstream_needs_no_explicit_cleartext_option() {
     assert_eq!(problems("address: '127.0.0.1:389'", ENCRYPTED), [""; 0]);
     assert_eq!(problems("address: '[::]:389'", "host: dc1, insecureAllowCleartext: true"), [""; 0]);
 }
 
 #[test]
-fn the_operator_and_an_invitation_write_the_statement() {
+fn configurations_from_the_operator_or_an_invitation_allow_cleartext_explicitly() {
     for (omitting, option) in [("", "tls"), (", tls: StartTLS", "requireTLS")] {
         let text = format!(
             "listeners: [{{name: a, address: '[::]:389'{omitting}}}]\nupstreams: [{{name: b, {ENCRYPTED}}}]\n\

@@ -65,7 +65,7 @@ fn a_valid_cluster_section_is_loaded_with_its_defaults() {
 }
 
 #[test]
-fn without_the_block_there_is_no_cluster() {
+fn without_a_cluster_section_there_is_no_cluster() {
     let loaded = Folder::furnished().load(REST).unwrap();
     assert!(loaded.config.cluster.is_none() && loaded.material.cluster.is_none());
 }
@@ -235,7 +235,7 @@ fn a_certificate_that_other_members_would_refuse_is_an_error() {
         &["cluster.keyFile: the private key does not belong to the certificate; use the key that the certificate \
              was issued for; after a renewal both files change"],
     );
-    // Both generations of the authority, during a rotation.
+    // Both generations of the CA, during a rotation.
     let bundle = [folder.path(), stranger.path()].map(|path| std::fs::read(path.join("ca.crt")).unwrap()).concat();
     folder.write("both.crt", bundle);
     for name in ["member", "stranger"] {

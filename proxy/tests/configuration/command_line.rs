@@ -36,7 +36,7 @@ fn check_prints_the_hash_and_exits_with_0() {
 }
 
 #[test]
-fn files_are_named_by_options_by_the_variable_or_are_in_the_standard_places() {
+fn config_files_come_from_options_the_environment_or_the_standard_locations() {
     let folder = Folder::furnished();
     folder.write("bindproxy.yaml", FULL);
     folder.write("other.yaml", "drain: {timeoutSeconds: 7}\n");
@@ -92,7 +92,7 @@ fn a_missing_file_a_folder_and_a_wrong_encoding_are_explained() {
 }
 
 #[test]
-fn the_systems_authorities_are_asked_for_only_when_needed() {
+fn the_system_cas_are_loaded_only_when_needed() {
     let folder = Folder::new();
     let upstream = "listeners: [{name: a, address: \"127.0.0.1:3389\"}]\nupstreams: [{name: b, host: dc1.example, tls: {mode: LDAPS";
     folder.write("own.yaml", format!("{upstream}, caFile: ca.crt}}}}]\n"));
@@ -113,7 +113,7 @@ fn the_systems_authorities_are_asked_for_only_when_needed() {
 }
 
 #[test]
-fn completions_and_manual_name_every_command() {
+fn completions_and_the_man_page_list_every_command() {
     let mut page = Vec::new();
     cli::man(&mut page).unwrap();
     let page = String::from_utf8(page).unwrap();
@@ -172,7 +172,7 @@ fn valid_command_lines_parse_and_invalid_ones_do_not() {
 }
 
 #[test]
-fn an_empty_variable_is_as_if_unset() {
+fn an_empty_environment_variable_counts_as_unset() {
     let folder = Folder::furnished();
     folder.write("bindproxy.yaml", FULL);
     let definition = Cli::command();
@@ -188,7 +188,7 @@ fn an_empty_variable_is_as_if_unset() {
 }
 
 #[test]
-fn a_file_of_an_option_is_read_up_to_a_limit() {
+fn a_file_given_by_an_option_is_read_only_up_to_a_size_limit() {
     let folder = Folder::new();
     for arguments in [&["status", "--token-file"][..], &["probe", "--ldap", "127.0.0.1:1", "--tls", "--ca"]] {
         let (status, _, err) = texts(&bindproxy(&folder).args(arguments).arg("/dev/zero").output().unwrap());

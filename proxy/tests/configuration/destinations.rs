@@ -102,7 +102,7 @@ impl Site {
 }
 
 #[test]
-fn a_file_that_everybody_can_write_does_not_get_the_token() {
+fn the_token_is_not_sent_to_an_address_from_a_world_writable_file() {
     let site = Site::new();
     site.assert_used(&mut site.command(&["status"]));
     fs::set_permissions(site.folder.path().join("bindproxy.yaml"), Permissions::from_mode(0o666)).unwrap();
@@ -116,7 +116,7 @@ fn a_file_that_everybody_can_write_does_not_get_the_token() {
 }
 
 #[test]
-fn a_flush_goes_on_if_the_file_of_the_working_directory_is_the_one_in_a_standard_place() {
+fn a_flush_proceeds_if_the_working_directory_file_is_also_in_a_standard_location() {
     let site = Site::new();
     let standard_place = site.folder.path().join(".config/bindproxy");
     fs::set_permissions(standard_place.join("bindproxy.yaml"), Permissions::from_mode(0o666)).unwrap();
@@ -125,7 +125,7 @@ fn a_flush_goes_on_if_the_file_of_the_working_directory_is_the_one_in_a_standard
 }
 
 #[test]
-fn an_address_that_cannot_be_read_is_an_error_and_not_the_default() {
+fn an_unreadable_address_is_an_error_instead_of_falling_back_to_the_default() {
     let site = Site::new();
     fs::remove_file(site.folder.path().join(".config/bindproxy/bindproxy.yaml")).unwrap();
     for (text, problem) in [
@@ -155,7 +155,7 @@ mod slow {
 
     #[test]
     #[ignore = "make test-slow"]
-    fn the_file_of_another_user_does_not_get_the_token() {
+    fn the_token_is_not_sent_to_an_address_from_a_file_of_another_user() {
         let site = Site::new();
         let [here, target] = ["bindproxy.yaml", "target.yaml"].map(|name| site.folder.path().join(name));
         chown(&here, Some(OTHER_USER), None).unwrap();
@@ -173,7 +173,7 @@ mod slow {
 
     #[test]
     #[ignore = "make test-slow"]
-    fn a_file_that_the_user_may_not_read_does_not_hide_the_others() {
+    fn an_unreadable_file_does_not_hide_the_other_configuration_files() {
         let site = Site::new();
         // The other user may not be able to enter the folder of the build.
         let program = site.folder.path().join("program");

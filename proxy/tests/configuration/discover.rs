@@ -9,7 +9,7 @@ fn with(fields: &str) -> String {
 }
 
 #[test]
-fn each_mistake_is_named() {
+fn each_mistake_in_discover_is_reported() {
     let folder = Folder::furnished();
     for (fields, problem) in [
         (
@@ -31,7 +31,7 @@ fn each_mistake_is_named() {
 }
 
 #[test]
-fn clear_text_must_be_allowed() {
+fn cleartext_to_discovered_servers_must_be_allowed_explicitly() {
     let found = Folder::furnished().problems(&with("discover: {srv: _ldap._tcp.corp.example}"));
     assert!(found.len() == 1 && found[0].contains("in cleartext"), "{found:?}");
 }

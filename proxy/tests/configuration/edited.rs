@@ -7,7 +7,7 @@ use super::folder::Folder;
 const BASE: &str = "listeners: [{name: a, address: \"127.0.0.1:3389\"}]\nupstreams: [{name: b, host: localhost}]\n";
 
 #[test]
-fn an_empty_section_gets_a_warning_unless_it_turns_off_that_of_an_earlier_file() {
+fn an_empty_section_gets_a_warning_unless_it_disables_a_section_of_an_earlier_file() {
     let folder = Folder::new();
     for (section, field) in [("softLockout", "reserve: 2"), ("spraying", "names: 20"), ("directory", "checkSeconds: 2")]
     {
@@ -46,7 +46,7 @@ fn a_protection_without_a_value_or_in_shadow_mode_gets_a_warning() {
 }
 
 #[test]
-fn advice_leads_to_what_was_meant() {
+fn the_advice_for_a_mistake_suggests_the_intended_setting() {
     for (written, advice) in [
         ("directory: {}\nsoftLockout: {enabled: true}", "use `softLockout: {}`"),
         ("spraying: {enabled: false}", "remove the entire `spraying` section to disable it"),
@@ -87,7 +87,7 @@ fn advice_leads_to_what_was_meant() {
 }
 
 #[test]
-fn no_break_spaces_in_the_layout_and_a_filter_in_a_block_are_read() {
+fn non_breaking_spaces_in_the_layout_and_a_filter_in_a_yaml_block_are_accepted() {
     let plain =
         "listeners:\n  - name: a\n    address: '127.0.0.1:3389'\nupstreams:\n  - name: b\n    host: localhost\n";
     let load = |text: &str| Folder::new().load(text).unwrap().config;

@@ -1,4 +1,4 @@
-//! What `deploy/` ships is accepted and fits the program.
+//! The examples in `deploy/` are accepted and match the program.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ fn deploy() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy")
 }
 
-/// The files that the examples name, beside a copy of the example.
+/// Returns a folder with the files that the examples refer to, and a copy of the example.
 fn furnished() -> Folder {
     let folder = Folder::furnished();
     let ca = fs::read(folder.path().join("ca.crt")).unwrap();
@@ -93,7 +93,7 @@ fn the_compose_example_writes_to_its_volumes() {
 }
 
 #[test]
-fn the_sidecar_example_takes_ldap_only_on_loopback_and_needs_no_secrets() {
+fn the_sidecar_example_accepts_ldap_only_on_loopback_and_needs_no_secrets() {
     let text = fs::read_to_string(deploy().join("examples/sidecar.yaml")).unwrap();
     let config = furnished().load(&text).unwrap().config;
     assert!(config.listeners.iter().all(|listener| listener.address.unwrap().ip().is_loopback()));
@@ -141,7 +141,7 @@ fn merged(folder: &TempDir, names: &[&str]) -> config::Loaded {
 }
 
 #[test]
-fn the_script_writes_the_lines_of_each_member_and_the_balancer() {
+fn the_start_script_writes_the_configuration_of_each_member_and_the_balancer() {
     let folder = cluster();
     let said = script(&folder, "start.sh", &["4"]);
     assert!(
@@ -175,7 +175,7 @@ fn the_script_writes_the_lines_of_each_member_and_the_balancer() {
 }
 
 #[test]
-fn the_authority_is_rotated_step_by_step() {
+fn the_ca_is_rotated_step_by_step() {
     let folder = cluster();
     script(&folder, "start.sh", &["1"]);
     let load = || merged(&folder, &["base.yaml", "node-0.yaml"]);
@@ -245,13 +245,13 @@ fn the_package_rotates_the_audit_file_of_the_examples() {
 }
 
 #[test]
-fn the_systemd_unit_leaves_room_for_the_defaults() {
+fn the_limits_of_the_systemd_unit_exceed_the_configuration_defaults() {
     assert!(unit_setting("TimeoutStopSec") > Drain::default().timeout_seconds.0);
     assert!(unit_setting("LimitNOFILE") > 2 * Limits::default().max_connections);
 }
 
 #[test]
-fn missing_files_are_watched_too() {
+fn files_that_the_configuration_names_are_watched_even_if_missing() {
     let folder = Folder::new();
     folder.write("c.yaml", "listeners: oops\nupstreams: []\ncache: {keyFile: missing.key}\n");
     let path = folder.path().join("c.yaml");

@@ -31,7 +31,7 @@ impl Folder {
         self.files.write(name, contents);
     }
 
-    /// Writes `NAME.crt` and `NAME.key`, signed by the authority, for the DNS name `localhost`.
+    /// Writes `NAME.crt` and `NAME.key`, signed by the CA, for the DNS name `localhost`.
     pub(crate) fn certificate(&self, name: &str) {
         self.certificate_until(name, 2099);
     }
@@ -56,7 +56,7 @@ impl Folder {
         Pair { certificate: certificate + &self.ca.pem(), key }.write(self.path(), name);
     }
 
-    /// Everything that the good configurations of these tests name.
+    /// A folder with every file that the valid configurations of these tests refer to.
     pub(crate) fn furnished() -> Self {
         let folder = Self::new();
         folder.certificate("server");
@@ -87,7 +87,7 @@ impl Folder {
     }
 }
 
-/// A configuration that uses every field of the contract and is accepted in [`Folder::furnished`].
+/// A configuration that uses every field and is accepted in [`Folder::furnished`].
 pub(crate) const FULL: &str = r#"
 listeners:
 - {name: ldap, address: "127.0.0.1:3389"}

@@ -25,7 +25,7 @@ fn problems(base: &str, node: &str) -> Vec<String> {
 }
 
 #[test]
-fn two_files_are_the_same_as_one_with_their_contents() {
+fn two_files_are_equivalent_to_one_file_with_their_combined_contents() {
     let folder = Folder::furnished();
     folder.write("base.yaml", BASE);
     folder.write("node.yaml", NODE);
@@ -42,7 +42,7 @@ fn two_files_are_the_same_as_one_with_their_contents() {
 }
 
 #[test]
-fn a_relative_path_starts_at_the_folder_of_its_file() {
+fn a_relative_path_is_resolved_against_the_folder_of_its_file() {
     let folder = Folder::furnished();
     let site = folder.path().join("site");
     std::fs::create_dir(&site).unwrap();
@@ -124,7 +124,7 @@ fn the_origin_of_every_value_is_shown() {
 }
 
 #[test]
-fn what_is_shown_can_be_loaded_and_has_no_secret() {
+fn the_shown_configuration_can_be_loaded_and_contains_no_secret() {
     let folder = Folder::furnished();
     let loaded = folder.load(FULL).unwrap();
     let text = shown(&loaded);

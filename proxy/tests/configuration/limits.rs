@@ -1,4 +1,4 @@
-//! Large files are accepted, and those above a limit are refused with its number.
+//! Large files are accepted, and a file that exceeds a limit is rejected with an error that states the limit.
 
 use std::fmt::Write as _;
 
@@ -25,7 +25,7 @@ fn a_thousand_aliases_of_one_anchor_are_accepted() {
 }
 
 #[test]
-fn each_limit_is_named() {
+fn each_exceeded_limit_is_stated_in_the_error() {
     let items = "- 1\n".repeat(20_000);
     let fields = (0..=1_000).map(|number| format!("f{number}: 1\n")).collect::<Vec<_>>().concat();
     let rules = "{code: 49, action: Cache},".repeat(10_001);

@@ -1,5 +1,5 @@
-//! The configuration as an administrator meets it: what is refused and in which words, what is
-//! accepted, and what comes out of the files that it names.
+//! The configuration from an administrator's point of view: what is rejected and with which message, what is accepted,
+//! and what is loaded from the files that it names.
 
 mod cleartext;
 mod cluster;

@@ -35,7 +35,7 @@ fn a_key_with_dots_is_shown_in_its_nested_form() {
 }
 
 #[test]
-fn curly_quotes_are_named() {
+fn curly_quotes_are_pointed_out_in_the_error() {
     let named = |path: &str, quote: char| {
         format!(
             "{path}: it begins with the curly quote {quote}, which YAML takes for a part of the value; replace the curly \
@@ -102,7 +102,7 @@ fn a_password_in_a_url_is_never_printed() {
 }
 
 #[test]
-fn trusting_the_headers_of_everybody_is_a_warning() {
+fn trusting_headers_from_every_address_gets_a_warning() {
     let said = warnings(&format!(
         "listeners: [{{name: a, address: '127.0.0.1:3389', proxyProtocol: {{mode: V2, trustedCIDRs: [10.0.0.0/8, '::/0']}}}}]\n\
          {UPSTREAMS}statusPage: {{address: '127.0.0.1:8443', proxyLogin: {{userHeader: User, trustedCIDRs: [0.0.0.0/0]}}}}"

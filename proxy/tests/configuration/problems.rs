@@ -26,13 +26,13 @@ fn expect(text: &str, expected: &[&str]) {
 }
 
 #[test]
-fn the_whole_contract_is_accepted() {
+fn a_configuration_with_every_field_is_accepted() {
     expect(FULL, &[]);
     expect(BASE, &[]);
 }
 
 #[test]
-fn syntax_errors_name_the_place() {
+fn syntax_errors_report_their_position() {
     expect(
         "listeners: [{name: a, address: [::]:33}]\n",
         &["this is not YAML in line 1, column 36: while parsing a flow mapping, did not find expected ',' or '}'; \
@@ -61,7 +61,7 @@ listeners: []
 }
 
 #[test]
-fn unknown_fields_at_every_depth() {
+fn unknown_fields_are_reported_at_every_depth() {
     expect(
         &format!(
             "{BASE}{}",
@@ -105,7 +105,7 @@ upstreams:
 }
 
 #[test]
-fn fields_given_twice() {
+fn duplicate_fields_are_reported() {
     expect(
         &format!(
             "{BASE}{}",
@@ -125,7 +125,7 @@ drain: {}
 }
 
 #[test]
-fn wrong_types() {
+fn values_of_the_wrong_type_are_reported() {
     expect(
         r#"listeners: {name: a}
 upstreams:
@@ -166,7 +166,7 @@ drain: {timeoutSeconds: 4294967296}
 }
 
 #[test]
-fn missing_required_fields() {
+fn missing_required_fields_are_reported() {
     expect(
         "drain: {}\n",
         &[
@@ -227,7 +227,7 @@ upstreams: [{name: ~, host: localhost}]
 }
 
 #[test]
-fn unknown_choices_list_the_known() {
+fn the_error_for_an_unknown_choice_lists_the_valid_ones() {
     expect(
         r#"listeners: [{name: a, address: "127.0.0.1:3389", tls: SSL, proxyProtocol: {mode: V3, trustedCIDRs: ["10.0.0.0/8"]}}]
 serverTLS: {certificateFile: server.crt, keyFile: server.key, clientCertificate: required}
@@ -273,7 +273,7 @@ upstreams:
 }
 
 #[test]
-fn listener_addresses() {
+fn invalid_listener_addresses_are_reported() {
     expect(
         r#"listeners:
 - {name: a, address: "127.0.0.1"}
@@ -320,7 +320,7 @@ upstreams: [{name: b, host: localhost}]
 }
 
 #[test]
-fn listener_places() {
+fn a_listener_needs_either_an_address_or_a_socket_with_a_valid_mode() {
     expect(
         r#"listeners:
 - {name: a}
@@ -358,7 +358,7 @@ upstreams: [{name: b, host: localhost}]
 }
 
 #[test]
-fn trusted_networks() {
+fn invalid_trusted_networks_are_reported() {
     expect(
         r#"listeners:
 - name: a
@@ -380,7 +380,7 @@ upstreams: [{name: b, host: localhost}]
 }
 
 #[test]
-fn listener_tls() {
+fn invalid_listener_tls_settings_are_reported() {
     expect(
         r#"listeners:
 - {name: a, address: "127.0.0.1:3389", tls: StartTLS}
@@ -412,7 +412,7 @@ upstreams: [{name: b, host: localhost}]
 }
 
 #[test]
-fn required_tls() {
+fn invalid_uses_of_require_tls_are_reported() {
     expect(
         r#"listeners:
 - {name: a, address: "127.0.0.1:3389", tls: StartTLS, requireTLS: true}
@@ -432,7 +432,7 @@ upstreams: [{name: b, host: localhost}]
 }
 
 #[test]
-fn upstream_places() {
+fn an_upstream_needs_either_a_valid_host_and_port_or_a_socket() {
     expect(
         r#"listeners: [{name: a, address: "127.0.0.1:3389"}]
 upstreams:
@@ -467,7 +467,7 @@ upstreams:
 }
 
 #[test]
-fn clear_text_leaves_the_host_only_with_consent() {
+fn cleartext_to_another_host_must_be_allowed_explicitly() {
     expect(
         r#"listeners: [{name: a, address: "127.0.0.1:3389"}]
 upstreams:
@@ -566,12 +566,12 @@ fn lives() {
 }
 
 #[test]
-fn a_reserve_that_leaves_nothing() {
+fn reserved_for_binds_must_leave_connections_for_clients_that_stay_connected() {
     let with = |policy: &str| format!("{BASE}upstreamPolicy: {{{policy}}}\n");
     let folder = Folder::new();
     let kept = |policy: &str| folder.load(&with(policy)).unwrap().config.upstream_policy.connections_to_keep();
     assert_eq!([kept(""), kept("maxConnections: 64"), kept("reservedForBinds: 0")], [984, 48, 1_000]);
-    // Too few to reserve 16 of them.
+    // These limits are too low to reserve 16 connections.
     assert_eq!(["maxConnections: 16", "maxConnections: 4", "maxConnections: 1"].map(kept), [12, 3, 1]);
     expect(
         &with("reservedForBinds: 1000"),
@@ -603,7 +603,7 @@ fn sharing() {
 }
 
 #[test]
-fn sharing_begins_while_there_is_room() {
+fn the_sharing_threshold_must_leave_room_for_shared_connections() {
     expect(
         &format!("{BASE}upstreamPolicy: {{sharing: {{aboveConnections: 984}}}}\n"),
         &["upstreamPolicy.sharing.aboveConnections: 984 leaves no room for shared connections; use a value below \
@@ -623,7 +623,7 @@ fn sharing_begins_while_there_is_room() {
 }
 
 #[test]
-fn zero_and_absurd_numbers() {
+fn zero_and_out_of_range_numbers_are_reported() {
     expect(
         &format!(
             "{BASE}{}",
@@ -683,7 +683,7 @@ drain: {timeoutSeconds: 4294967295}
 }
 
 #[test]
-fn verdict_rules() {
+fn invalid_verdict_rules_are_reported() {
     expect(
         &format!(
             "{BASE}{}",
@@ -708,7 +708,7 @@ fn verdict_rules() {
 }
 
 #[test]
-fn missing_files() {
+fn missing_files_are_reported() {
     expect(
         r#"listeners: [{name: b, address: "127.0.0.1:3636", tls: LDAPS}]
 serverTLS: {certificateFile: no1.crt, keyFile: /nowhere/no2.key, clientCAFile: no3.crt, clientCertificate: Optional}
@@ -742,7 +742,7 @@ upstreams: [{name: b, host: localhost, tls: {mode: StartTLS, caFile: /dev/zero}}
 }
 
 #[test]
-fn wrong_files() {
+fn files_with_the_wrong_contents_are_reported() {
     expect(
         r#"listeners: [{name: b, address: "127.0.0.1:3636", tls: LDAPS}]
 serverTLS: {certificateFile: server.key, keyFile: server.crt, clientCAFile: text, clientCertificate: Required}
@@ -788,7 +788,7 @@ upstreams: [{name: b, host: localhost}]
 }
 
 #[test]
-fn a_key_in_place_of_its_file_is_not_repeated() {
+fn a_key_pasted_in_place_of_its_file_name_is_not_echoed_in_the_error() {
     expect(
         &format!("{BASE}{}", "cache: {keyFile: \"MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlBQkNERUY=\"}\n"),
         &["cache.keyFile: this looks like the key itself; save it in a file and specify the file's path"],
@@ -817,7 +817,7 @@ serverTLS:
 }
 
 #[test]
-fn a_previous_key_needs_a_present_one() {
+fn a_previous_key_file_requires_a_current_key_file() {
     expect(
         &format!("{BASE}{}", "cache: {previousKeyFile: previous.key}\n"),
         &["cache.previousKeyFile: cache.keyFile is missing; set cache.keyFile to the current key's file, or remove \
@@ -826,7 +826,7 @@ fn a_previous_key_needs_a_present_one() {
 }
 
 #[test]
-fn the_reader_account_has_a_name_and_a_password() {
+fn the_service_account_needs_both_a_name_and_a_password() {
     for (fields, problem) in [
         (
             "bindDN: 'cn=reader'",
@@ -880,7 +880,7 @@ fn the_reader_account_has_a_name_and_a_password() {
 }
 
 #[test]
-fn a_soft_lockout_needs_a_counter_and_a_budget() {
+fn soft_lockout_needs_account_state_tracking_and_a_failure_budget() {
     for (text, problem) in [
         (
             "softLockout: {}",
@@ -929,7 +929,7 @@ applications:
 }
 
 #[test]
-fn a_place_needs_a_name_of_its_own() {
+fn each_place_in_elsewhere_needs_a_unique_nonempty_name() {
     expect(
         &format!("{BASE}elsewhere: [{{name: Wi-Fi}}, {{name: ' '}}, {{name: VPN, hint: ' '}}, {{name: 'Wi-Fi '}}]\n"),
         &[
@@ -941,7 +941,7 @@ fn a_place_needs_a_name_of_its_own() {
 }
 
 #[test]
-fn spraying_names_the_values_that_it_takes() {
+fn out_of_range_spraying_values_are_reported_with_their_limits() {
     for (fields, problem) in [
         ("names: 2", "spraying.names: 2 is too small; use at least 3"),
         ("names: 101", "spraying.names: 101 is too large; use at most 100"),
@@ -953,7 +953,7 @@ fn spraying_names_the_values_that_it_takes() {
 }
 
 #[test]
-fn the_admin_address_is_its_own() {
+fn the_admin_address_must_be_valid_and_differ_from_the_listeners() {
     expect(
         &format!("{BASE}{}", "admin: {address: \"0.0.0.0:3389\", tokenFile: admin.token}\n"),
         &["admin.address: 0.0.0.0:3389 is also the address of listener a; choose another port"],
@@ -967,7 +967,7 @@ fn the_admin_address_is_its_own() {
 }
 
 #[test]
-fn the_status_page_is_for_a_few() {
+fn a_status_page_reachable_from_other_hosts_needs_tls_and_a_login() {
     let tls = "serverTLS: {certificateFile: server.crt, keyFile: server.key}\ndirectory: {}\n";
     let login = "login: {viewers: '(uid=jonas)'}";
     for (text, problems) in [
@@ -1016,7 +1016,7 @@ fn the_status_page_is_for_a_few() {
 }
 
 #[test]
-fn one_mistake_of_every_part_at_once() {
+fn mistakes_in_all_sections_are_reported_together() {
     expect(
         r#"listeners:
 - {name: a, address: "127.0.0.1:3389", tls: LDAPS}

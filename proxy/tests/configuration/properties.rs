@@ -1,5 +1,4 @@
-//! Properties: nothing that somebody types makes the loader panic, and what it accepts survives
-//! being written and read again.
+//! Properties: no input makes the loader panic, and what it accepts survives being written and read again.
 
 use bindproxy::config::{self, Config, ConfigHash, Problem, Problems};
 use proptest::prelude::*;
@@ -187,7 +186,7 @@ fn hash(text: &str) -> ConfigHash {
 }
 
 #[test]
-fn the_hash_does_not_see_defaults_that_are_written_out() {
+fn the_hash_ignores_defaults_that_are_written_out() {
     let written = "\
 # every default
 upstreams:
@@ -212,7 +211,7 @@ limits: {maxMessageBytes: 16777216}
 }
 
 #[test]
-fn the_hash_sees_every_change_but_not_the_folder() {
+fn the_hash_changes_with_every_setting_but_not_with_the_folder() {
     let changes = [
         SMALL.to_owned(),
         SMALL.replace("3389", "3390"),
@@ -242,8 +241,8 @@ mod slow {
     proptest! {
         #![proptest_config(ProptestConfig { cases: 256, failure_persistence: None, ..ProptestConfig::default() })]
 
-        /// Whichever value is replaced by whatever, the shape check must find it before serde does. A problem without a
-        /// path would be one of serde's.
+        /// Whichever value is replaced, and with whatever, the shape check must find the mistake before serde does. A
+        /// problem without a path would come from serde.
         #[test]
         #[ignore = "make test-slow"]
         fn any_wrong_value_is_reported_with_its_path(place in any::<prop::sample::Index>(), value in any_value()) {
@@ -259,13 +258,13 @@ mod slow {
 
         #[test]
         #[ignore = "make test-slow"]
-        fn the_hash_does_not_see_order_or_comments(seed in any::<u64>()) {
+        fn the_hash_ignores_field_order_and_comments(seed in any::<u64>()) {
             let text = shuffled(&full(), seed);
             let loaded = folder().load(&text).unwrap();
             prop_assert_eq!(loaded.hash, ConfigHash::of(&serde_json::from_value(full()).unwrap()));
         }
 
-        /// Texts that YAML could take for something else come back as they were.
+        /// Strings that YAML could mistake for another type are preserved.
         #[test]
         #[ignore = "make test-slow"]
         fn a_configuration_is_the_same_after_writing_and_reading_it(

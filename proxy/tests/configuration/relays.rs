@@ -12,7 +12,7 @@ fn expect(text: &str, problems: &[&str], warnings: &[&str]) {
     }
 }
 
-/// One listener with these fields, and one relay with these.
+/// Returns a configuration with one listener and one relay that have the given fields.
 fn with(listener: &str, relay: &str) -> String {
     format!(
         "listeners: [{{name: a, address: \"127.0.0.1:2525\", {listener}}}]\n\
@@ -36,7 +36,7 @@ fn a_relay_needs_no_upstream() {
 }
 
 #[test]
-fn the_listener_names_a_relay_that_exists() {
+fn a_listener_must_refer_to_a_relay_that_exists() {
     let used = |name: &str| with(&format!("relay: {name}, tls: TLS"), MX);
     expect(&used("mial"), &["listeners[0].relay: there is no relay \"mial\"; use `mail`"], &[]);
     expect(&used("ssh"), &["listeners[0].relay: there is no relay \"ssh\"; use one of `mail`"], &[]);
@@ -48,7 +48,7 @@ fn the_listener_names_a_relay_that_exists() {
 }
 
 #[test]
-fn only_a_listener_with_directory_servers_can_refuse_while_they_are_down() {
+fn when_down_refuse_is_allowed_for_an_ldap_listener_but_not_for_a_relay() {
     let expected = "listeners[0].whenDown: a relay has no directory servers; remove it";
     expect(&with("relay: mail, tls: TLS, whenDown: Refuse", MX), &[expected], &[]);
     let ldap = "listeners: [{name: a, address: '127.0.0.1:3389', whenDown: Refuse}]\nupstreams: [{name: b, host: localhost}]\n";
@@ -133,7 +133,7 @@ fn the_source_address_must_be_of_the_family_of_every_target() {
 }
 
 #[test]
-fn numbers_have_bounds() {
+fn out_of_range_numbers_are_reported() {
     expect(
         &(with("relay: mail, tls: TLS", &format!("{MX}, connectTimeoutSeconds: 0, idleTimeoutSeconds: 40000000"))
             + "limits: {retireAfterSessions: 2000000000}\n"),
@@ -152,7 +152,7 @@ fn a_relay_to_an_ldap_port_and_an_unused_relay_get_a_warning() {
     let warning =
         "relays[0].targets[0].port: binds through a relay are not cached; use an LDAP listener with upstreams";
     expect(&with("relay: mail, tls: TLS", directory), &[], &[warning]);
-    // With a PROXY header, the targets are taken for other proxies.
+    // With a PROXY header, the targets are assumed to be other proxies.
     expect(&with("relay: mail, tls: TLS", &format!("{directory}, sendProxyProtocol: V2")), &[], &[]);
     let idle = with("relay: mail, tls: TLS", MX) + "";
     let idle = idle.replace("relays: [", "relays: [{name: ssh, targets: [{name: a, host: b, port: 22}]}, ");

@@ -1,4 +1,4 @@
-//! Somebody has decided for each field whether a running proxy can take a change of it.
+//! Checks that every field is classified as either reloadable or needing a restart.
 
 use std::collections::BTreeSet;
 

@@ -15,7 +15,7 @@ use super::tls_material::{client_and_server_configs, handshake, text};
 const SECRETS: &str = "directory: {bindDNFile: directory.name, passwordFile: directory.password}\n\
                        cache: {keyFile: hash.key}\nadmin: {tokenFile: admin.token}\n";
 
-/// A server's certificate below two authorities.
+/// A server's certificate below two CAs.
 struct Chain {
     root: String,
     issuing: String,
@@ -129,7 +129,7 @@ fn another_encoding_is_an_error_that_says_to_save_the_file_as_utf_8() {
 }
 
 #[test]
-fn a_doubtful_password_is_used_as_it_is_and_named() {
+fn a_doubtful_password_is_used_unchanged_and_gets_a_warning() {
     let folder = Folder::furnished();
     for (password, cause) in [
         (&b"s3cret "[..], "it ends with a space"),
@@ -169,7 +169,7 @@ fn certificates_and_keys_are_read_in_every_format() {
 }
 
 #[test]
-fn an_archive_without_a_pass_phrase_is_chain_and_key() {
+fn a_pkcs12_archive_without_a_pass_phrase_provides_both_chain_and_key() {
     let chain = Chain::new();
     let (folder, clean) = (chain.folder(), shown(&chain.folder(), "clean"));
     let both = [&*chain.key, &chain.leaf, &chain.issuing].concat();
@@ -194,7 +194,7 @@ fn der_keys_of_every_algorithm_are_read() {
 }
 
 #[test]
-fn a_chain_is_ordered_by_its_key() {
+fn a_chain_is_reordered_to_start_with_the_certificate_of_its_key() {
     let chain = Chain::new();
     let (folder, parts) = (chain.folder(), [&*chain.leaf, &chain.issuing, &chain.root]);
     let ordered = tls::certificates(parts.concat().as_bytes()).unwrap();
@@ -232,7 +232,7 @@ fn unused_parts_of_a_certificate_or_key_file_get_a_warning() {
 }
 
 #[test]
-fn a_part_that_would_be_lost_fails_the_file() {
+fn a_file_with_a_damaged_part_is_rejected_instead_of_skipping_the_part() {
     let Chain { root, issuing, .. } = Chain::new();
     let der = openssl("x509 -in IN -outform DER", &issuing);
     let pkcs7 = openssl("crl2pkcs7 -nocrl -certfile IN -outform DER", root.clone() + &issuing);
@@ -261,7 +261,7 @@ fn suggested(problem: &str) -> &str {
 }
 
 #[test]
-fn the_command_for_a_key_with_a_pass_phrase_works() {
+fn the_suggested_command_for_a_key_with_a_pass_phrase_works() {
     let chain = Chain::new();
     let (folder, clean) = (chain.folder(), shown(&chain.folder(), "clean"));
     for command in ["pkey -aes128", "pkey -aes128 -traditional", "pkcs8 -topk8 -outform DER"] {
@@ -275,7 +275,7 @@ fn the_command_for_a_key_with_a_pass_phrase_works() {
 }
 
 #[test]
-fn the_command_for_an_archive_with_a_pass_phrase_works() {
+fn the_suggested_command_for_an_archive_with_a_pass_phrase_works() {
     let chain = Chain::new();
     let (folder, clean) = (chain.folder(), shown(&chain.folder(), "clean"));
     for command in ["pkcs12 -export", "pkcs12 -export -legacy"] {
@@ -321,7 +321,7 @@ proptest! {
     }
 
     #[test]
-    fn joined_files_of_any_forms_lose_no_certificate_without_an_error(picks in prop::collection::vec(any::<prop::sample::Index>(), 1..5)) {
+    fn concatenated_files_of_any_format_never_lose_a_certificate_silently(picks in prop::collection::vec(any::<prop::sample::Index>(), 1..5)) {
         let forms: Vec<_> = SAMPLES.iter().collect();
         let joined: Vec<u8> = picks.iter().flat_map(|pick| pick.get(&forms).1.clone()).collect();
         let one = tls::certificates(&SAMPLES[0].1).unwrap();
@@ -333,7 +333,7 @@ proptest! {
     }
 
     #[test]
-    fn a_file_that_ends_early_gives_no_other_certificates(pick: prop::sample::Index, end: prop::sample::Index) {
+    fn a_truncated_file_never_yields_different_certificates(pick: prop::sample::Index, end: prop::sample::Index) {
         let (form, contents) = pick.get(&SAMPLES);
         if let Ok(read) = tls::certificates(&contents[..end.index(contents.len())]) {
             prop_assert!(tls::certificates(contents).unwrap().starts_with(&read), "{}", form);

@@ -22,7 +22,7 @@ fn rule(fields: &str) -> String {
 }
 
 #[test]
-fn mistakes_are_named() {
+fn mistakes_in_the_search_cache_section_are_reported() {
     expect(&rule("ttlSeconds: 5"), "");
     expect(&rule("filter: '(&(cn=*)'"), "searchCache.rules[0].filter: cannot be read: expected `)` at character 9;");
     expect(
@@ -41,7 +41,7 @@ fn mistakes_are_named() {
 }
 
 #[test]
-fn without_the_password_policy_only_anonymous_clients_are_served() {
+fn without_the_password_policy_control_only_anonymous_searches_may_be_cached() {
     let never = |fields| format!("cache: {{requestPasswordPolicy: Never}}\n{}", rule(fields));
     expect(&never("identities: [Anonymous]"), "");
     for fields in ["", "identities: [Anonymous, cn=mail]"] {
@@ -50,7 +50,7 @@ fn without_the_password_policy_only_anonymous_clients_are_served() {
 }
 
 #[test]
-fn a_rule_behind_a_wider_one_is_never_reached() {
+fn a_rule_after_a_broader_one_is_reported_as_unreachable() {
     for (wide, narrow) in [
         ("base: dc=org", "base: 'ou=a,DC=org'"),
         ("base: dc=org", "base: dc=org, identities: [Anonymous]"),
@@ -67,7 +67,7 @@ fn a_rule_behind_a_wider_one_is_never_reached() {
 }
 
 #[test]
-fn the_examples_of_the_manual_are_good() {
+fn the_examples_of_the_manual_are_valid() {
     let blocks: Vec<_> = include_str!("../../../docs/search-cache.md").split("```yaml\n").skip(1).collect();
     assert!(blocks.len() >= 5);
     for block in blocks {

@@ -134,7 +134,7 @@ fn a_server_below_the_minimum_version_is_refused() {
 }
 
 #[test]
-fn another_authority_or_name_is_refused() {
+fn a_certificate_of_another_ca_or_for_another_name_is_rejected() {
     let folder = Folder::furnished();
     let loaded = folder.load(&text("", ", serverName: other.example")).unwrap();
     let (client, server) = client_and_server_configs(&loaded);
@@ -165,7 +165,7 @@ fn client_certificates_are_ignored_optional_or_required_as_configured() {
         let (_, connection) = handshake(&loaded, client, Arc::clone(&server_side)).unwrap();
         assert_eq!(connection.peer_certificates().is_some(), asked != "None", "{asked}, ours shown");
 
-        // A certificate of a foreign authority, shown by a client that trusts ours.
+        // A certificate of a foreign CA, shown by a client that trusts ours.
         for name in ["client.crt", "client.key"] {
             let foreign = std::fs::read(stranger.path().join(name)).unwrap();
             folder.write(&format!("foreign-{name}"), foreign);
@@ -241,7 +241,7 @@ fn a_full_configuration_loads_all_keys_and_certificates() {
 }
 
 #[test]
-fn the_certificate_must_have_the_server_name_or_else_the_host() {
+fn the_certificate_must_match_the_server_name_or_by_default_the_host() {
     let loaded = Folder::furnished().load(FULL).unwrap();
     let mut upstream = loaded.config.upstreams[0].clone();
     let name = |upstream: &Upstream| upstream.certificate_name().map(|name| name.to_str().into_owned());

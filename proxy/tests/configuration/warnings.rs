@@ -1,4 +1,4 @@
-//! What works, and is probably not meant.
+//! Warnings about settings that work but are probably unintended.
 
 use super::folder::{FULL, Folder};
 
@@ -11,14 +11,15 @@ fn warnings(folder: &Folder, text: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_good_configuration_has_none() {
+fn a_valid_configuration_has_no_warnings() {
     assert_eq!(warnings(&Folder::furnished(), FULL), Vec::<String>::new());
     assert_eq!(warnings(&Folder::new(), BASE), Vec::<String>::new());
 }
 
 #[test]
-fn an_admin_address_that_others_reach_is_meant() {
-    // Probes and metrics come from elsewhere; the API answers them with what to write.
+fn an_admin_address_reachable_from_other_hosts_gets_no_warning() {
+    // Probes and metric scrapes come from other hosts. The API answers such hosts with an error that says what to
+    // configure.
     let without_token = format!("{BASE}admin: {{address: \"0.0.0.0:9390\"}}\n");
     assert_eq!(warnings(&Folder::new(), &without_token), Vec::<String>::new());
     let folder = Folder::furnished();
@@ -27,7 +28,7 @@ fn an_admin_address_that_others_reach_is_meant() {
 }
 
 #[test]
-fn places_elsewhere_need_the_directory() {
+fn elsewhere_without_account_state_tracking_gets_a_warning() {
     let text = format!("{BASE}elsewhere: [{{name: Wi-Fi}}]\n");
     let warning = "elsewhere: without `directory`, the proxy cannot read the failure count, and never names these \
         places; configure `directory`, or remove this section";
@@ -36,7 +37,7 @@ fn places_elsewhere_need_the_directory() {
 }
 
 #[test]
-fn tls_that_nobody_uses() {
+fn unused_tls_settings_get_a_warning() {
     let text = format!("{BASE}serverTLS: {{certificateFile: server.crt, keyFile: server.key, clientCAFile: ca.crt}}\n");
     assert_eq!(
         warnings(&Folder::furnished(), &text),
@@ -49,7 +50,7 @@ fn tls_that_nobody_uses() {
 }
 
 #[test]
-fn a_threshold_of_sharing_without_its_mode() {
+fn a_sharing_threshold_that_has_no_effect_gets_a_warning() {
     let with = |policy| warnings(&Folder::new(), &format!("{BASE}upstreamPolicy: {{{policy}}}\n"));
     assert_eq!(with("sharing: {aboveConnections: 5}"), Vec::<String>::new());
     assert_eq!(
@@ -66,7 +67,7 @@ fn a_threshold_of_sharing_without_its_mode() {
 }
 
 #[test]
-fn a_rule_that_is_never_reached() {
+fn an_unreachable_rule_gets_a_warning() {
     let text = format!(
         "{BASE}cache: {{verdicts: {{rules: [{{code: 49, action: Cache}}, {{code: 49, diagnosticContains: x, action: Ignore}}, {{code: 50, action: Ignore}}]}}}}\n"
     );
@@ -88,7 +89,7 @@ fn a_rule_that_is_never_reached() {
 }
 
 #[test]
-fn affinity_without_a_choice() {
+fn affinity_without_several_upstreams_of_equal_priority_gets_a_warning() {
     let configuration = |upstreams: &str| {
         format!(
             "listeners: [{{name: a, address: \"127.0.0.1:3389\"}}]\nupstreams: [{upstreams}]\nupstreamPolicy: {{strategy: Affinity}}\n"
@@ -113,7 +114,7 @@ fn affinity_without_a_choice() {
 }
 
 #[test]
-fn a_weak_token_and_no_word_about_equal_keys() {
+fn a_weak_token_gets_a_warning_but_equal_hashing_keys_do_not() {
     let folder = Folder::furnished();
     folder.write("weak.token", "hunter2");
     folder.write("same.key", b"0123456789abcdef0123456789ABCDEF");
@@ -127,7 +128,7 @@ fn a_weak_token_and_no_word_about_equal_keys() {
 }
 
 #[test]
-fn an_expired_certificate_is_served_all_the_same() {
+fn an_expired_certificate_gets_a_warning_but_is_still_served() {
     let folder = Folder::furnished();
     folder.certificate_until("server", 2020);
     let text = format!(
@@ -143,7 +144,7 @@ fn an_expired_certificate_is_served_all_the_same() {
 }
 
 #[test]
-fn clear_text_from_other_machines_in_front_of_a_directory_with_tls() {
+fn cleartext_from_other_hosts_in_front_of_a_directory_with_tls_gets_a_warning() {
     let folder = Folder::furnished();
     let told = |listener: &str, upstream: &str| {
         let text = format!(

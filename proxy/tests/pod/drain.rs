@@ -116,7 +116,7 @@ fn a_member_that_is_still_joining_stops_at_once() {
 
 /// The test of `DrainTimes` shows that all parts of a drain together fit into the timeout.
 #[test]
-fn the_timeout_cuts_off_a_request_that_is_never_answered() {
+fn the_drain_timeout_cuts_off_a_request_that_is_never_answered() {
     let directory = Directory::start_on_thread(Options::default()).unwrap();
     directory.script(|script| {
         script.when(Match::bind(), Behaviour::Silence { evaluated: true });

@@ -1,4 +1,4 @@
-//! Proxies in this process and in their own.
+//! Starts proxies, either in this process or as separate processes.
 
 use std::net::SocketAddr;
 use std::path::Path;

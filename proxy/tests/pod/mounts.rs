@@ -69,7 +69,7 @@ impl Mount {
     }
 }
 
-/// Waits until the process at `admin` says what is waited for.
+/// Waits until the status of the process at `admin` satisfies `holds`.
 fn told(admin: SocketAddr, what: &str, holds: impl Fn(&PodStatus) -> bool) -> PodStatus {
     until(what, PATIENCE, || Some(status(admin)).filter(|told| holds(told)))
 }
@@ -95,13 +95,13 @@ async fn files_swapped_while_the_process_starts_take_effect_within_seconds() {
     let wanted = config::load(&path).unwrap().hash.to_string();
     let server = Server::start(&loaded, 1, None).unwrap();
     assert_ne!(loaded.hash.to_string(), wanted);
-    // The process watches in real time. This is the same watch on the clock of the test.
+    // The process watches its files in real time. This runs the same watcher on the test's clock.
     let _never_ends = tokio::time::timeout(WITHIN, server.reloader.clone().watch()).await;
     assert_eq!(status(server.admin_address()).config_hash, wanted);
     assert!(server.drain(PATIENCE));
 }
 
-/// Each swap waits for the next look at the files.
+/// These tests are slow, because each swap waits until the proxy next polls its files.
 mod slow {
     use super::*;
 

@@ -33,7 +33,7 @@ fn check(folder: &Scratch, arguments: &[&str], variables: &[(&str, &str)]) -> Ou
 }
 
 #[test]
-fn overrides_replace_the_values_of_the_file_and_leave_its_hash() {
+fn overrides_replace_the_values_of_the_file_without_changing_its_hash() {
     let (folder, _) = furnished("0.0.0.0:7946", "{static: ['10.0.0.7:7946']}");
     let path = folder.join("bindproxy.yaml");
     let overrides = Overrides {
@@ -58,7 +58,7 @@ fn overrides_replace_the_values_of_the_file_and_leave_its_hash() {
 }
 
 #[test]
-fn a_bad_value_is_refused_by_the_name_of_its_variable() {
+fn the_error_for_a_bad_value_names_its_environment_variable() {
     let (folder, _) = furnished("0.0.0.0:7946", "{dns: peers.example}");
     let long = "n".repeat(256);
     for (variable, value, cause) in [
@@ -87,10 +87,10 @@ fn member(folder: &Scratch, dns: &str) -> Server {
 }
 
 #[test]
-fn a_member_at_all_addresses_knows_itself_among_those_of_a_name_and_stays_who_it_is() {
+fn a_member_on_a_wildcard_address_recognizes_itself_in_dns_and_keeps_its_identity() {
     let port = free_address().port();
     let (folder, text) = furnished(&format!("[::]:{port}"), "{static: ['192.0.2.1:7946']}");
-    // Both addresses of this name are its own.
+    // Both addresses of this name belong to the member itself.
     let server = member(&folder, "localhost");
     let admin = server.admin_address();
     until("it has joined", PATIENCE, || status(admin).ready.then_some(()));
@@ -99,7 +99,7 @@ fn a_member_at_all_addresses_knows_itself_among_those_of_a_name_and_stays_who_it
     assert_eq!(before.cluster.as_ref().unwrap().node, "corp-0");
     assert!(before.cluster.unwrap().members.is_empty());
 
-    // What the command line says hides the file's changes of the same fields.
+    // Command-line values override changes to the same fields in the file.
     let changed =
         text.replace("of-the-file", "other").replace("192.0.2.1", "192.0.2.2") + "drain: {timeoutSeconds: 7}\n";
     folder.write("bindproxy.yaml", changed);
@@ -112,7 +112,7 @@ fn a_member_at_all_addresses_knows_itself_among_those_of_a_name_and_stays_who_it
 }
 
 #[test]
-fn two_members_at_all_ipv4_addresses_meet() {
+fn two_members_on_the_ipv4_wildcard_address_connect() {
     let ports = [free_address().port(), free_address().port()];
     let (folder, text) = furnished("0.0.0.0:0", "{dns: nobody.invalid}");
     let both = ports.map(|port| SocketAddr::from(([127, 0, 0, 1], port)));

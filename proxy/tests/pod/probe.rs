@@ -11,7 +11,7 @@ use bindproxy_testkit::wait::{self, PATIENCE, Stopwatch};
 
 use super::fixture::{program, start};
 
-/// The exit status, and the one line that was printed where it belongs.
+/// Runs the probe, and returns its exit status and the single line that it printed to the expected stream.
 fn probe(folder: &Scratch, arguments: &[&str]) -> (Option<i32>, String) {
     probe_within(PATIENCE, folder, arguments)
 }

@@ -43,7 +43,7 @@ impl BlackHole {
 }
 
 #[test]
-fn each_directory_has_the_reason_why_it_is_not_used() {
+fn statusz_reports_why_each_directory_server_is_not_used() {
     let (authority, stranger) = (Signer::new("ours"), Signer::new("a stranger"));
     let certificate = |signer: &Signer| signer.sign(&server(&[]));
     let folder = Scratch::new("pod");
@@ -92,7 +92,7 @@ fn each_directory_has_the_reason_why_it_is_not_used() {
         ("mute", UpstreamReason::Unavailable),
         ("busy", UpstreamReason::Unavailable),
     ];
-    // On a busy machine a check may end by the short timeout first, which the black hole needs.
+    // On a busy machine, a check may first fail with the short timeout that the black hole needs.
     let known = until("every reason is known", PATIENCE, || {
         let upstreams = status(admin).upstreams;
         let reasons: Vec<_> = upstreams.iter().map(|upstream| (upstream.name.as_str(), upstream.reason)).collect();

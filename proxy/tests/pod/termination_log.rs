@@ -36,7 +36,7 @@ fn the_termination_log_lists_every_problem_of_a_configuration() {
 }
 
 #[test]
-fn a_fault_and_a_bad_command_line_reach_the_termination_log() {
+fn a_startup_error_and_a_bad_command_line_reach_the_termination_log() {
     let folder = Scratch::new("pod");
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap();
@@ -51,7 +51,7 @@ fn a_fault_and_a_bad_command_line_reach_the_termination_log() {
     let told = fs::read_to_string(folder.join("why")).unwrap();
     assert!(told.contains("'none' for '--workers"), "{told}");
 
-    // Another command of the same container leaves it alone.
+    // Another command in the same container does not change the termination log.
     let mut other = program();
     other.current_dir(folder.path()).args(["status", "--nonsense"]).envs(variables);
     assert_eq!(other.output().unwrap().status.code(), Some(2));
@@ -59,7 +59,7 @@ fn a_fault_and_a_bad_command_line_reach_the_termination_log() {
 }
 
 #[test]
-fn many_problems_are_cut_after_a_line() {
+fn a_long_list_of_problems_is_truncated_at_a_line_boundary() {
     let folder = Scratch::new("pod");
     let fields: String = (0..200).map(|number| format!("field{number}: 1\n")).collect();
     folder.write("bad.yaml", fields + BAD);
@@ -70,7 +70,7 @@ fn many_problems_are_cut_after_a_line() {
 }
 
 #[test]
-fn an_unwritable_termination_log_keeps_the_exit_status_and_the_problems() {
+fn an_unwritable_termination_log_does_not_change_the_exit_status_or_the_printed_problems() {
     let folder = Scratch::new("pod");
     folder.write("bad.yaml", BAD);
     let output = run(&folder, &["--config", "bad.yaml", "--termination-log", "no/such/folder"], &[]);

@@ -47,6 +47,6 @@ trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
 async fn pump(mut client: Box<dyn Stream>, mut upstream: Box<dyn Stream>) {
-    // An end or a reset of either side ends both, and there is nobody to tell.
+    // A close or a reset on either side ends both, and there is no one to report an error to.
     copy_bidirectional(&mut client, &mut upstream).await.ok();
 }

@@ -1,4 +1,4 @@
-//! TLS for measuring: the client verifies nothing, and resumes no session unless the work is about that.
+//! TLS for the benchmark: the client verifies nothing, and resumes no session unless the workload measures resumption.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use rustls::server::{NoServerSessionStorage, ServerConfig};
 use rustls::{DEFAULT_VERSIONS, DigitallySignedStruct, SignatureScheme};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-/// Takes every certificate: checking signatures is the measured server's peer's work, not its own.
+/// Accepts every certificate, because verifying it is the client's work and not part of what is measured.
 #[derive(Debug)]
 struct AnyServer;
 
@@ -57,7 +57,7 @@ pub fn connector() -> Result<TlsConnector> {
     connector_with(Resumption::disabled())
 }
 
-/// The same with the tickets of so many server names.
+/// A client that also resumes sessions, with room for the tickets of the given number of server names.
 pub fn resuming_connector(names: usize) -> Result<TlsConnector> {
     // rustls reserves eight sessions for a name, and forgets one name when it is full.
     connector_with(Resumption::in_memory_sessions(8 * (names + 1)))

@@ -49,7 +49,7 @@ pub fn frame_length(octets: &[u8]) -> Result<Option<usize>, Garbage> {
     }
 }
 
-/// The same for an element with any tag.
+/// Returns the total length of an element with any tag, header included.
 #[inline]
 pub fn element_length(octets: &[u8]) -> Result<Option<usize>, Garbage> {
     let [_, first, rest @ ..] = octets else { return Ok(None) };
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_header_is_not_garbage_and_another_protocol_is() {
+    fn a_partial_header_is_incomplete_but_another_protocol_is_garbage() {
         assert!(matches!(frame_length(&[0x30]), Ok(None)));
         assert!(matches!(frame_length(&[0x30, 0x82, 1]), Ok(None)));
         assert!(frame_length(b"GET / HTTP/1.1").is_err());

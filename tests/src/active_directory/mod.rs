@@ -155,7 +155,7 @@ impl ActiveDirectory {
         self.ldaps()
     }
 
-    /// The authority that signed the server's certificate, and whose clients the server trusts.
+    /// The CA that signed the server's certificate, and whose clients the server trusts.
     pub fn authority(&self) -> &Authority {
         &self.authority
     }

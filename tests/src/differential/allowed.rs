@@ -23,7 +23,8 @@ pub struct Case<'a> {
     pub proxied: &'a Outcome,
 }
 
-/// Counts the clients that the proxy has disconnected at a limit of shared connections. It does not tell them why.
+/// Counts the clients that the proxy has disconnected at a limit of shared connections. The proxy does not tell the
+/// clients why.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SharingLimits {
     pub refused_requests: f64,
@@ -49,7 +50,7 @@ impl Case<'_> {
             Difference::Answers(at, _, [direct, proxied]) => match (code(direct), code(proxied)) {
                 (None, _) => false,
                 (Some(_), None | Some(BUSY | UNAVAILABLE)) => true,
-                // After a failed bind it is the directory that refuses, because the client is anonymous.
+                // After a failed bind, the rejection comes from the directory, because the client is anonymous.
                 (Some(direct), Some(proxied)) => direct == 0 && proxied != 0 && !self.follows_failed_bind(*at),
             },
             Difference::Others(_) | Difference::Identity(_) => false,
@@ -83,7 +84,7 @@ impl Case<'_> {
     }
 
     /// Whether the last bind before request number `at` was a SASL PLAIN login after which the client had its own
-    /// identity through the proxy, but somebody else's directly.
+    /// identity through the proxy, but another user's identity without the proxy.
     fn follows_plain_login_of_another(&self, at: usize) -> bool {
         let Some(Request::Plain(login)) = self.bind_before(at).and_then(|bind| bind.sent.request) else { return false };
         let is_owner = |outcome: &Outcome| {
@@ -137,17 +138,18 @@ pub const ALLOWED: &[Allowed] = &[
                 }
         },
     },
-    // The generated steps have no request outstanding at an outage, and an idle client is closed as it is directly.
+    // The generated steps have no request outstanding at an outage, and an idle client is closed as it is without the
+    // proxy.
     Allowed { heading: "The directory is unavailable", applies: Applies::Always, explains: |_, _| false },
     Allowed {
         heading: "State left over from an earlier bind",
         applies: Applies::Always,
         explains: |case, difference| match (case.kind, difference) {
-            // The text of an earlier failure.
+            // The answer contains the text of an earlier failure.
             (Kind::OpenLdap, Difference::Answers(_, Some(request), [direct, proxied])) if request.is_sasl() => {
                 code(direct) == code(proxied) && proxied.iter().all(|answer| answer.diagnostic().ends_with(": "))
             }
-            // An exchange that goes on after another bind, whatever mechanism the next one names.
+            // A SASL exchange that continues after another bind, whatever mechanism the next bind names.
             (Kind::Samba, Difference::Answers(_, Some(request), [direct, proxied])) if request.is_sasl() => {
                 code(direct) != Some(1) && code(proxied) == Some(1)
             }
@@ -156,7 +158,7 @@ pub const ALLOWED: &[Allowed] = &[
             {
                 code(direct) == Some(49) && code(proxied) == Some(14)
             }
-            // The name of an earlier failure.
+            // The identity is the name from an earlier failed bind.
             (Kind::DirectoryServer389, Difference::Identity(_)) => {
                 case.follows_plain_login_of_another(case.proxied.answers.len())
             }
@@ -189,9 +191,10 @@ pub const ALLOWED: &[Allowed] = &[
             _ => false,
         },
     },
-    // The generated steps leave it out, because it cannot be told from a password that is wrongly refused.
+    // The generated steps omit this case, because it cannot be distinguished from a correct password that is wrongly
+    // rejected.
     Allowed { heading: "Password changes after a SASL bind", applies: Applies::Always, explains: |_, _| false },
-    // The generated steps cannot seal. `samba/differences.rs` shows it with Samba's own client.
+    // The generated steps cannot use sealing. `samba/differences.rs` shows this difference with Samba's own client.
     Allowed { heading: "Kerberos or NTLM with signing or sealing", applies: Applies::Always, explains: |_, _| false },
     Allowed {
         heading: "SASL EXTERNAL",
@@ -244,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn with_default_settings_no_row_can_allow_a_disconnection() {
+    fn with_default_settings_no_allowed_difference_permits_a_disconnection() {
         let (open, closed) = (Outcome::default(), Outcome::closed());
         let (kind, step) = (Kind::OpenLdap, &Step::Idle);
         let limits = SharingLimits::default();

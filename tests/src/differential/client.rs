@@ -15,13 +15,13 @@ use crate::wait::{PATIENCE, Stopwatch};
 /// How long clients and the proxy wait for an answer. It may be queued behind large ones, on an overloaded machine.
 pub const ANSWER_PATIENCE: Duration = PATIENCE.saturating_mul(3);
 
-/// What the clients of one side have in common.
+/// What the clients of one side (direct or through the proxy) have in common.
 #[derive(Clone, Debug)]
 pub struct Side {
     pub kind: Kind,
     pub accounts: Accounts,
     pub server: Endpoint,
-    /// How a client goes on after StartTLS.
+    /// The endpoint settings that a client uses after StartTLS.
     pub start_tls: Endpoint,
     /// Whether the clients of the proxy share connections, so that each bind ends their searches.
     pub shares: bool,
@@ -42,7 +42,8 @@ pub struct Client {
 struct Past {
     /// The client has used StartTLS. Behind a proxy, the directory does not see that.
     upgraded: bool,
-    /// A bind that is not a simple one of LDAPv3. The next bind may get another connection to the directory.
+    /// The client has sent a bind other than a simple LDAPv3 bind. The next bind may get another connection to the
+    /// directory.
     odd_bind: bool,
     /// The client has sent an unknown extended operation, or a request that may have been abandoned. Then, too, the
     /// next bind gets another connection to the directory.
@@ -101,7 +102,8 @@ impl Client {
         match step {
             Step::HangUp | Step::Outage => then = Then::HangsUp,
             Step::Unbind => then = Then::Unbinds,
-            // That is no legal LDAP, and a server need not notice it (RFC 4513 section 3.1.1).
+            // StartTLS during a SASL exchange is not legal LDAP, and a server need not detect it (RFC 4513 section
+            // 3.1.1).
             Step::StartTls if self.past.mid_sasl => {}
             Step::StartTls => connection = self.start_tls(connection, &mut outcome),
             Step::Work(works, after) => {
@@ -197,8 +199,8 @@ impl Client {
         }
     }
 
-    /// Waits through an outage. A client that has lost state must be told without sending a request. An anonymous one
-    /// keeps its connection, because through the proxy it can go on using it.
+    /// Waits through an outage. A client that has lost state must be notified without having to send a request. An
+    /// anonymous one keeps its connection, because through the proxy it can go on using it.
     fn sit_out(&mut self, mut connection: Connection) -> Outcome {
         let mut outcome = Outcome::on(&mut connection);
         outcome.state = State::Closed;

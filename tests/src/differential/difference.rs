@@ -1,4 +1,4 @@
-//! What differs between two outcomes of one step. Pure.
+//! What differs between two outcomes of one step. Does no I/O.
 
 use std::fmt;
 

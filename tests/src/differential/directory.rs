@@ -22,7 +22,7 @@ const PHOTO_BYTES: usize = 500_000;
 /// A directory under comparison.
 pub trait Directory: Served {
     fn kind(&self) -> Kind;
-    /// LDAPS as the proxy speaks it.
+    /// The LDAPS endpoint that the proxy connects to.
     fn upstream(&self) -> Endpoint {
         self.ldaps()
     }
@@ -186,7 +186,7 @@ impl Directory for Samba {
     }
 }
 
-/// The proxy shows it a certificate; its clients do not.
+/// The proxy presents a client certificate to this directory; the test's clients do not.
 impl Directory for ActiveDirectory {
     fn kind(&self) -> Kind {
         Kind::ActiveDirectory
@@ -197,7 +197,7 @@ impl Directory for ActiveDirectory {
         Endpoint { identity: Some(identity), ..self.ldaps() }
     }
 
-    /// It knows all accounts from its start, locks none and changes no password.
+    /// This directory knows all accounts from its start, locks none, and changes no password.
     fn account(&self, name: &str) -> Account {
         let user = name.rsplit('-').next().unwrap_or(name);
         Account { dn: format!("CN={user},CN=Users,{}", active_directory::SUFFIX), sid: Vec::new() }
@@ -205,7 +205,7 @@ impl Directory for ActiveDirectory {
 
     fn reset_password(&self, _: &Account) {}
 
-    /// It answers each search with one entry and keeps no state for it, so there is nothing to add.
+    /// This directory answers each search with one entry and keeps no state for it, so there is nothing to add.
     fn fill(&self) {}
 
     fn log_file(&self) -> Option<PathBuf> {
@@ -227,7 +227,7 @@ fn fill(mut admin: Connection, kind: Kind, rights: &[(&str, &[&[u8]])]) {
         let entry = ber::octets(format!("cn={name},{unit}"));
         added(&admin.ask(&ber::constructed(0x68, &[&entry, &ber::sequence(&attributes)])));
     };
-    // Not in the order of their names.
+    // Add the entries in a different order than that of their names.
     (0..LISTED).for_each(|number| add(&format!("entry-{:02}", number * 5 % LISTED), &kind.list(), &[]));
     (0..PHOTOS).for_each(|number| add(&format!("photo-{number}"), &kind.photos(), &photo(PHOTO_BYTES + number)));
 }

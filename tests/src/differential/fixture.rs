@@ -187,7 +187,8 @@ fn limits_since(totals: &mut SharingLimits, proxy: &Proxy) -> SharingLimits {
     }
 }
 
-/// Returns one more client for each identity, so that the loners share a connection from their first request on.
+/// Returns one more client for each identity, so that the independent clients (loners) share a connection from their
+/// first request on.
 fn bystanders(script: &Script, side: &Side) -> Vec<Client> {
     let logins = (0..USERS).map(|user| Request::Bind(Login { user, password: 0 }));
     let bystander = |request| {

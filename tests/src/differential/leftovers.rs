@@ -9,17 +9,17 @@ use std::path::{Path, PathBuf};
 use super::directory::Directory;
 use super::step::Kind;
 
-/// What a directory logs from a moment on.
+/// The directory's log from a given moment on.
 #[derive(Debug)]
 pub struct Log {
     kind: Kind,
     server: SocketAddr,
     file: PathBuf,
     start: u64,
-    /// Samba does not log which connection has ended, and the kernel reuses ports. So this has, for each open port, the
-    /// offset in the log from which that port means the present connection.
+    /// Samba does not log which connection has ended, and the kernel reuses ports. So this map has, for each open port,
+    /// the log offset from which that port refers to the current connection.
     open_ports: HashMap<u16, u64>,
-    /// The length of the log before the last look at the ports.
+    /// The length of the log before the last check of the open ports.
     looked_at: u64,
 }
 
@@ -101,7 +101,8 @@ fn client_port(line: &str) -> Option<u16> {
     line.split(' ').find(|word| word.starts_with("ipv4:"))?.rsplit(':').next()?.parse().ok()
 }
 
-/// The ports of the clients that are connected to `server`. A connection to another of its ports may use the same.
+/// The ports of the clients that are connected to `server`. A connection to another port of the server may use the same
+/// client port.
 fn connected_ports(server: SocketAddr) -> Vec<u16> {
     const ESTABLISHED: &str = "01";
     let IpAddr::V4(address) = server.ip() else { panic!("Samba listens on IPv4") };
@@ -127,7 +128,7 @@ mod tests {
     use crate::scratch::Scratch;
 
     #[test]
-    fn a_later_connection_from_the_same_port_holds_only_its_own_searches() {
+    fn a_later_connection_from_the_same_port_is_attributed_only_its_own_searches() {
         let (server, client, scratch) = (ports::free_address(), ports::free_address(), Scratch::new("leftovers"));
         let (listener, mut file) = (TcpListener::bind(server).unwrap(), File::create(scratch.join("log")).unwrap());
         let mut log = Log::of_file(Kind::Samba, server, scratch.join("log"));

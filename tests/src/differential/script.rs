@@ -1,4 +1,4 @@
-//! A run from the first connection to the last, drawn from a seed. Pure.
+//! A test script from the first connection to the last, generated from a seed. Does no I/O.
 
 use std::fmt;
 use std::ops::Range;
@@ -66,7 +66,7 @@ impl Sharing {
 pub enum Round {
     /// What each client does, all at the same time.
     Steps(Vec<Step>),
-    /// All clients are connected, and do nothing for so long.
+    /// All clients are connected, and do nothing for this long.
     Rest(Duration),
     /// The directory is killed, and started again.
     Restart,
@@ -74,7 +74,7 @@ pub enum Round {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Script {
-    /// Whether everybody speaks LDAPS, the proxy with the directory too.
+    /// Whether all connections use LDAPS, including the proxy's connections to the directory.
     pub secure: bool,
     pub sharing: Sharing,
     /// Whether clients share as few connections as possible, right after their login.
@@ -115,8 +115,8 @@ impl Script {
         }
     }
 
-    /// On a shared connection, an unfinished paged search makes the next one wait for 30 s. So either one client
-    /// pages, or each leaves when it does not finish.
+    /// On a shared connection, an unfinished paged search makes the next one wait for 30 s. So either one client pages,
+    /// or each client disconnects if it does not finish its search.
     fn keep_no_pager_waiting(&mut self, one_pager: bool) {
         for (client, step) in self.each_step() {
             let Step::Work(works, then) = step else { continue };

@@ -1,5 +1,5 @@
 //! Encodes [`Work`] as requests, and tracks what a client has to remember for it: cookies, and the searches that it has
-//! left unfinished at the directory. Pure.
+//! left unfinished at the directory. Does no I/O.
 
 use bindproxy::codec::element;
 
@@ -12,8 +12,8 @@ use crate::request::{self, PAGED_RESULTS, Scope};
 const SORT: &str = "1.2.840.113556.1.4.473";
 const VIEW: &str = "2.16.840.1.113730.3.4.9";
 pub const VIEW_RESPONSE: &str = "2.16.840.1.113730.3.4.10";
-/// The most views and sorted paged searches that a client opens on one connection. slapd has room for five, but the
-/// proxy differs on purpose in how many of them remain after a failed bind.
+/// The maximum number of virtual list views and sorted paged searches that a client opens on one connection. slapd has
+/// room for five, but the proxy differs on purpose in how many of them remain after a failed bind.
 const MAX_SORTED: usize = 3;
 /// Samba takes 256,000 bytes from an anonymous client, slapd 262,143.
 const ANONYMOUS_REQUEST_BYTES: usize = 240_000;
@@ -113,7 +113,7 @@ impl Searches {
             }
             Work::Large(percent) => {
                 let limit = if logged_in { self.kind.request_bytes() - 1024 } else { ANONYMOUS_REQUEST_BYTES };
-                // No account may write there, so the directory reads it all and does not grow.
+                // No account may write to this entry, so the directory reads the whole request but does not grow.
                 let change = ber::sequence(&[&ber::integer(10, 2), &photo(limit / 100 * percent)]);
                 let entry = ber::octets(format!("cn=photo-0,{}", self.kind.photos()));
                 (ber::constructed(0x66, &[&entry, &ber::sequence(&[&change])]), Vec::new())

@@ -1,4 +1,4 @@
-//! What clients do, drawn from a seed. Pure: the requests become bytes in [`super::wire`].
+//! What clients do, generated from a seed. Does no I/O: the requests are encoded in [`super::wire`].
 
 use proptest::prelude::{Just, Strategy};
 use proptest::sample::{select, subsequence};
@@ -8,9 +8,9 @@ use super::work::{self, Then, Work};
 
 /// Accounts whose passwords are tried and changed.
 pub const USERS: usize = 2;
-/// Those and the account of the pool.
+/// The users' accounts plus the account of the pool.
 pub const ACCOUNTS: usize = USERS + 1;
-/// Passwords that an account may have. Each starts with the first.
+/// The passwords that an account may have. Each account starts with the first.
 pub const PASSWORDS: [&str; 3] = ["one", "two", "three"];
 
 /// The kind of directory, which decides what can be compared.
@@ -25,7 +25,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The test program that has the directory.
+    /// The test program that runs this directory.
     pub fn suite(self) -> &'static str {
         match self {
             Self::OpenLdap => "openldap",
@@ -44,7 +44,7 @@ impl Kind {
         }
     }
 
-    /// The longest request that it takes from a client that is logged in.
+    /// The longest request that the directory accepts from a client that is logged in.
     pub fn request_bytes(self) -> usize {
         match self {
             Self::OpenLdap | Self::Samba => 16 << 20,
@@ -94,7 +94,7 @@ pub enum Request {
     /// An extended operation that no server knows.
     Unknown,
     Bind(Login),
-    /// A simple bind that asks for the password policy's part of the answer.
+    /// A simple bind that requests the password policy response control.
     BindWithPolicy(Login),
     /// A simple bind with a critical control that no server knows.
     BindWithUnknownControl(Login),
@@ -112,20 +112,20 @@ pub enum Request {
     SaslGarbage(&'static str),
     Packages,
     Negotiate,
-    /// Sicily's response, which logs in.
+    /// The final message of a Sicily (NTLM) bind, which logs the client in.
     Respond(usize),
     /// A change of a user's password by Modify.
     Modify(usize, Change),
     /// A change of a user's password by the extended operation.
     PasswordModify(usize, Change),
-    /// The same for whoever is bound.
+    /// A password change by the extended operation, for the user who is bound.
     OwnPasswordModify(Change),
 }
 
 /// The old password and the new one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Which of the [`PASSWORDS`] the client takes for the old one.
+    /// Which of the [`PASSWORDS`] the client sends as the old one.
     pub from: usize,
     pub to: usize,
 }
@@ -238,7 +238,7 @@ pub fn of_loner(kind: Kind) -> impl Strategy<Value = Step> {
     ]
 }
 
-/// A step of a client that stays, and uses its connection to check the passwords of others too.
+/// A step of a pooled client, which stays connected and also uses its connection to check other users' passwords.
 pub fn of_pool() -> impl Strategy<Value = Step> {
     prop_oneof![
         40 => Just(Step::Idle),
@@ -293,7 +293,7 @@ fn login() -> impl Strategy<Value = Login> {
     (0..USERS, password).prop_map(|(user, password)| Login { user, password })
 }
 
-/// A change of a password, mostly by its owner.
+/// A password change, mostly by the account's own user.
 pub fn change() -> impl Strategy<Value = Vec<Request>> {
     let change = (0..PASSWORDS.len(), 0..PASSWORDS.len()).prop_map(|(from, to)| Change { from, to });
     (0..USERS, change, 0..5).prop_map(|(user, change, how)| {
@@ -303,7 +303,7 @@ pub fn change() -> impl Strategy<Value = Vec<Request>> {
             1 => vec![Request::Bind(login), Request::Modify(user, change)],
             2 => vec![Request::Bind(login), Request::PasswordModify(user, change)],
             3 => vec![Request::Plain(login), Request::PasswordModify(user, change)],
-            // Not after SASL: see "Password changes after a SASL bind" in `docs/differences.md`.
+            // Avoid a SASL bind here: see "Password changes after a SASL bind" in `docs/differences.md`.
             _ => vec![Request::Bind(login), Request::OwnPasswordModify(change)],
         }
     })

@@ -63,7 +63,8 @@ impl Sent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answered {
     Always,
-    /// It may stay unanswered: it was abandoned, or a bind followed before its answer (RFC 4511 section 4.2.1).
+    /// The request may stay unanswered: it was abandoned, or a bind followed before its answer (RFC 4511 section
+    /// 4.2.1).
     Perhaps,
     Never,
 }

@@ -1,5 +1,5 @@
-//! What applications do between their logins: lists, pages, views, large answers and large requests. Pure: it becomes
-//! bytes in [`super::searches`].
+//! What applications do between their logins: lists, pages, views, large answers and large requests. Does no I/O: the
+//! work is encoded in [`super::searches`].
 
 use proptest::prelude::{Just, Strategy, any};
 use proptest::prop_oneof;
@@ -61,7 +61,7 @@ pub enum Then {
 }
 
 impl Work {
-    /// Whether a directory may tie it to the connection, other than by paging.
+    /// Whether a directory may tie this work to the connection, other than by paging.
     pub fn needs_own_connection(self) -> bool {
         match self {
             Self::Sorted { .. } | Self::View(_) | Self::Scroll(_) | Self::UnknownControl { .. } => true,

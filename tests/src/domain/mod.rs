@@ -1,8 +1,8 @@
 //! A scripted domain of three controllers that count failures as those of Windows do.
 //!
-//! A real Samba has the entries and the sum of all failures, and it locks. The controller that is the PDC emulator
-//! shows that sum. `badPwdCount` and `badPasswordTime` are not replicated, so each of the other two shows only the
-//! failures that it has seen itself. A login clears those of its own controller and of the PDC emulator.
+//! A real Samba has the entries and the sum of all failures, and it locks accounts. The controller that is the PDC
+//! emulator shows that sum. `badPwdCount` and `badPasswordTime` are not replicated, so each of the other two shows only
+//! the failures that it has seen itself. A login clears those of its own controller and of the PDC emulator.
 
 mod windows;
 
@@ -53,7 +53,7 @@ impl Domain {
         Self { fronts, shared }
     }
 
-    /// Like [`Self::around`], with controllers that pass for [`Windows`].
+    /// Like [`Self::around`], with controllers that imitate [`Windows`].
     pub fn of_windows(samba: &Samba) -> Self {
         let domain = Self::around(samba);
         *domain.shared.windows.lock() = Some(Windows::default());
@@ -65,24 +65,25 @@ impl Domain {
         MutexGuard::map(self.shared.windows.lock(), |windows| windows.as_mut().expect("a domain of Windows"))
     }
 
-    /// Returns DC1, DC2 and DC3. The first is the PDC emulator until the role moves. They speak clear text, and take new
-    /// passwords all the same. An unlock must be written at one of them, and not at Samba, to clear all counters.
+    /// Returns DC1, DC2 and DC3. The first is the PDC emulator until the role moves. They use cleartext, but still
+    /// accept password changes. An unlock must be written at one of them, and not at Samba, to clear all counters.
     pub fn controllers(&self) -> [Endpoint; 3] {
         self.fronts.each_ref().map(Front::endpoint)
     }
 
-    /// Makes the controller at this place the PDC emulator. Unlike at Windows, the sums so far move with the role.
+    /// Makes the controller at this index the PDC emulator. Unlike in Windows, the failure sums so far move with the
+    /// role.
     pub fn move_role(&self, place: usize) {
         self.shared.pdc_emulator.store(place, Ordering::Relaxed);
     }
 
-    /// Logs on at a desktop that uses the controller at this place, and returns whether that has worked. It is played
-    /// as a bind there, because a controller counts a failure in the same way whichever protocol brings it.
+    /// Simulates a logon at a desktop that uses the controller at this index, and returns whether it succeeded. The
+    /// logon is sent as a bind, because a controller counts a failure in the same way for every protocol.
     pub fn log_on(&self, place: usize, name: &str, password: &str) -> bool {
         self.fronts[place].endpoint().connect().bind(name, password) == 0
     }
 
-    /// Returns how many passwords each controller has got for this name, written in this way.
+    /// Returns how many passwords each controller has received for this exact spelling of the name.
     pub fn binds(&self, name: &str) -> [usize; 3] {
         self.shared.binds.lock().get(name).copied().unwrap_or_default()
     }
@@ -138,7 +139,7 @@ impl Script for Controller {
     }
 }
 
-/// Writes the name of the controller at this place where Samba has its own.
+/// Replaces Samba's own name in the attribute with the name of the controller at this index.
 fn name_controller(entry: &mut Entry, attribute: &str, place: usize) {
     let Some(value) = entry.text(attribute) else { return };
     let number = place + 1;

@@ -25,9 +25,9 @@ pub struct Windows {
     pub trusted_failures: BTreeMap<String, usize>,
     /// The sub-code with which a bind name is refused whatever its password is, as `52f` in Protected Users.
     pub restricted: BTreeMap<String, &'static str>,
-    /// Searches at and below this DN get a result 1 that does not mean that it is missing.
+    /// Searches at and below this DN get result 1, which here does not mean that the entry is missing.
     pub broken_base: Option<String>,
-    /// The threshold that the domain shows, which changes nothing about its locks.
+    /// The lockout threshold that the domain shows. It does not affect when accounts are locked.
     pub shown_threshold: Option<u32>,
     pub hides_role: bool,
     pub is_read_only: bool,

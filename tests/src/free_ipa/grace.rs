@@ -9,7 +9,7 @@ use crate::{ber, request};
 pub const EXPIRED_CONTROL: &str = "2.16.840.1.113730.3.4.4";
 pub const EXPIRED_TEXT: &str = "Password is expired.\n";
 
-/// Returns the answer to a bind that has used a grace login, after which so many are `left`.
+/// Returns the answer to a bind that has used a grace login, with `left` grace logins remaining.
 pub(super) fn login(bind: &Request, code: u32, left: u8) -> Vec<u8> {
     let mut controls = policy_control(bind, &[0x30, 5, 0xA0, 3, 0x81, 1, left]);
     controls.push(request::control(EXPIRED_CONTROL, false, Some(b"0")));

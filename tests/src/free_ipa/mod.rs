@@ -17,9 +17,9 @@ use crate::request::Change;
 pub const SUFFIX: &str = "dc=example,dc=org";
 pub const USERS: &str = "cn=users,cn=accounts,dc=example,dc=org";
 pub const COMPAT_USERS: &str = "cn=users,cn=compat,dc=example,dc=org";
-/// Every bound account sees them in part, without `nsUniqueId`.
+/// Every bound account can read some attributes of the system accounts, but not `nsUniqueId`.
 pub const SYSTEM_ACCOUNTS: &str = "cn=sysaccounts,cn=etc,dc=example,dc=org";
-/// The policies stand below it.
+/// The parent entry of the password policies.
 pub const REALM: &str = "cn=EXAMPLE.ORG,cn=kerberos,dc=example,dc=org";
 /// As after an installation: 6 failures, within 60 s, lock for 600 s.
 pub const GLOBAL_POLICY: &str = "cn=global_policy,cn=EXAMPLE.ORG,cn=kerberos,dc=example,dc=org";
@@ -201,7 +201,7 @@ fn extend_schema(server: &DirectoryServer389) {
     ];
     let (mut types, mut definitions) = (Vec::new(), Vec::new());
     for (class, kind, attributes) in classes {
-        // 389 DS has that one already.
+        // 389 DS already defines that attribute.
         for (name, syntax) in attributes.iter().filter(|(name, _)| *name != "passwordGraceLimit") {
             types.push(format!("( 2.999.1.{} NAME '{name}' {syntax} )", types.len()));
         }

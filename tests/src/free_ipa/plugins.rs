@@ -1,5 +1,6 @@
 //! What FreeIPA adds to 389 DS: the lockout (`ipa_lockout.c`), grace logins (`ipa_graceperiod.c`), the times of a
-//! password's change and expiry (`ipa-pwd-extop`), the names of the compat tree, and its signs in the rootDSE.
+//! password's change and expiry (`ipa-pwd-extop`), the names of the compat tree, and the rootDSE values that identify
+//! it.
 
 use std::io;
 use std::sync::Arc;
@@ -122,7 +123,7 @@ fn password_set_by(request: &Request, sender: &str) -> Option<String> {
 }
 
 impl Books {
-    /// Counts the late failures that are due, and all of the account `dn`.
+    /// Counts the delayed failures that are due, and all delayed failures of the account `dn`.
     fn catch_up(&mut self, dn: Option<&str>) {
         let is_due = |(late, watch): &mut (String, Stopwatch)| watch.elapsed() >= MOMENT || dn == Some(late);
         for (dn, _) in self.late.extract_if(.., is_due).collect::<Vec<_>>() {
@@ -174,7 +175,7 @@ impl Account {
         Some(if self.lock_seconds() == 0 { "Entry permanently locked.\n" } else { "Too many failed logins.\n" })
     }
 
-    /// Returns how many are left, or `None` if binds need none.
+    /// Returns how many grace logins are left, or `None` if binds need none.
     fn grace_logins(&self) -> Option<u8> {
         let limit = self.policy.number("passwordGraceLimit");
         if limit < 0 || self.entry.text("krbPasswordExpiration")? > time_after(0) {
@@ -209,7 +210,7 @@ pub(super) fn unlock(admin: &mut Connection, dn: &str) {
     front::replace(admin, dn, &[("krbLoginFailedCount", "0"), ("krbLastAdminUnlock", &time_after(0))]);
 }
 
-/// Returns the time so many seconds from now as GeneralizedTime, whose texts sort as the times do.
+/// Returns the time `seconds` from now as GeneralizedTime, which sorts chronologically as text.
 pub fn time_after(seconds: i64) -> String {
     let now = SystemTime::UNIX_EPOCH.elapsed().expect("a time after 1970").as_secs().cast_signed();
     let at = time::OffsetDateTime::from_unix_timestamp(now + seconds).expect("a time of our age");

@@ -44,7 +44,7 @@ impl<'n> Proxies<'n> {
         self.namespace.get(&self.name).unwrap_or_else(|| panic!("there is no BindProxy {}", self.name))
     }
 
-    /// Its status; empty until the operator has seen it.
+    /// The BindProxy's status; empty until the operator has seen it.
     pub fn status(&self) -> BindProxyStatus {
         self.get().status.unwrap_or_default()
     }
@@ -129,7 +129,7 @@ impl<'n> Proxies<'n> {
         condition(&self.status(), kind).cloned()
     }
 
-    /// The pods that are not about to end, by ordinal. Those without an address yet are among them.
+    /// The pods that are not terminating, by ordinal, including those that have no address yet.
     pub fn pods(&self) -> Vec<Pod> {
         let selector = format!("app.kubernetes.io/name=bindproxy,app.kubernetes.io/instance={}", self.name);
         let api = self.namespace.api::<core::Pod>();
@@ -231,7 +231,7 @@ impl<'n> Proxies<'n> {
         })
     }
 
-    /// One line per condition and pod.
+    /// Describes the status with one line per condition and pod.
     fn story(&self) -> String {
         let object = self.get();
         let mut story = summary(&object, &object.status.clone().unwrap_or_default());

@@ -33,17 +33,17 @@ pub const ADMIN_PORT: u16 = 9390;
 /// The state of a cluster that `make cluster-up` started.
 const OWN: &str = "/run/bindproxy-e2e";
 
-/// Tests that leave the cluster as it is hold this lock shared. A test that takes something away from all others holds
-/// it exclusively.
+/// Tests that leave the cluster unchanged hold this lock shared. A test that disrupts something that all others need
+/// holds it exclusively.
 static COMPANY: RecursiveRwLock<()> = RecursiveRwLock::new(());
 
-/// While it is held, nobody takes the operator, the API server, a node or the network away.
+/// While this guard is held, no test disrupts the operator, the API server, a node, or the network.
 pub struct Shared(#[expect(dead_code, reason = "held")] (RecursiveRwLockReadGuard<'static, ()>, File));
 
 /// While it is held, no other test is running.
 pub struct Alone(#[expect(dead_code, reason = "held")] (RecursiveRwLockWriteGuard<'static, ()>, File));
 
-/// Waits until no test is [`alone`]. One thread may hold it several times.
+/// Waits until no test is [`alone`]. One thread may hold the shared lock several times.
 pub fn shared() -> Shared {
     let here = COMPANY.read();
     let everywhere = company();
@@ -88,7 +88,8 @@ pub fn cluster() -> &'static Cluster {
     static CLUSTER: OnceLock<Cluster> = OnceLock::new();
     CLUSTER.get_or_init(|| {
         let cluster = Cluster::connect();
-        // Otherwise this could reset the installation while a test that is alone has changed it.
+        // Take the shared lock. Otherwise this could reset the installation while a test that runs alone has changed
+        // it.
         let _company = shared();
         let watch = Stopwatch::start();
         cluster.install(&[]);
@@ -182,7 +183,7 @@ impl Cluster {
         self.images(&["tag", "--force", &Self::image("bindproxy"), &format!("{}/bindproxy:{tag}", image_registry())]);
     }
 
-    /// Runs `ctr images` with these arguments on every node of a cluster of ours.
+    /// Runs `ctr images` with these arguments on every node of a cluster that was started on this machine.
     pub fn images(&self, arguments: &[&str]) {
         let own = self.own();
         for entry in std::fs::read_dir(own).expect("read the folder of the cluster") {
@@ -226,7 +227,7 @@ impl Cluster {
         other
     }
 
-    /// Tells builds of the operator apart that have the same image name, if the image's archive is available.
+    /// Distinguishes builds of the operator that have the same image name, if the image's archive is available.
     fn image_identity(&self) -> String {
         let folder = self.own.clone().unwrap_or_else(|| repository().join("target")).join("images");
         let Ok(octets) = std::fs::read(folder.join("bindproxy-operator.tar")) else { return "unknown".to_owned() };
@@ -271,7 +272,7 @@ impl Cluster {
         (status.success(), output)
     }
 
-    /// The pods of the operator that are not about to end.
+    /// The pods of the operator that are not terminating.
     pub fn operator_pods(&self) -> Vec<core::Pod> {
         let pods: Api<core::Pod> = Api::namespaced(self.client(), SYSTEM);
         let pods = self.ask(pods.list(&ListParams::default().labels(OPERATOR_PODS))).expect("list the operator's pods");
@@ -285,7 +286,8 @@ impl Cluster {
         SocketAddr::new(address, ADMIN_PORT)
     }
 
-    /// The directories of these tests are on this machine, and so are the clients.
+    /// Checks the routes between this machine and the pods, because the directories and the clients of these tests run
+    /// on this machine.
     fn check_routes(&self) {
         let pod = self.operator_address();
         assert!(
@@ -293,7 +295,7 @@ impl Cluster {
             "this machine does not reach the pod {pod}: the suite needs routes between this machine and pods and \
              Services, both ways (tests/cluster/README.md, \"With a cluster of your own\")"
         );
-        // Found by way of the operator's pod, and kept for tests that uninstall the operator.
+        // The address is found through the operator's pod, and cached for tests that uninstall the operator.
         let host = self.host_address();
         if self.own.is_some() {
             return;

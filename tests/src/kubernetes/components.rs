@@ -1,5 +1,5 @@
 //! Stops components of the cluster: `kube-apiserver`, `kubelet`, `containerd`, `coredns`. Only on a cluster that was
-//! started on this machine, and only in a test that is alone.
+//! started on this machine, and only in a test that runs alone.
 
 use std::process::Command;
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub fn stop(node: &str, component: &str, signal: &str) -> Stopped {
 }
 
 impl Stopped {
-    /// Starts it, and waits until the API server answers.
+    /// Starts the component, and waits until the API server answers.
     pub fn start(self) {
         drop(self);
     }

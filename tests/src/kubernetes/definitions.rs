@@ -1,5 +1,5 @@
 //! Third-party CRDs: those of the Prometheus operator and of cert-manager, as their projects publish them, without
-//! their controllers. Only for a test that is alone.
+//! their controllers. Only for a test that runs alone.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -58,7 +58,7 @@ pub fn make() -> Definitions {
 }
 
 impl Definitions {
-    /// Removes them now, and waits until they have gone.
+    /// Removes the CRDs now, and waits until they have gone.
     pub fn remove(self) {
         drop(self);
     }
@@ -71,7 +71,7 @@ impl Drop for Definitions {
     }
 }
 
-/// Whether a definition is there that no test made.
+/// Whether this CRD exists although no test created it.
 fn is_foreign(name: &str) -> bool {
     let label = format!("jsonpath={{.kind}} {{.metadata.labels.{}}}", LABEL.replace('.', "\\."));
     let found = must(&["get", "crd", name, "--ignore-not-found", "-o", &label]);

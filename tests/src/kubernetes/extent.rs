@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// How long something lasts in the core set and in full.
+/// Returns one duration for the short (core) test set, and another for the full set.
 pub fn lasting(core: Duration, all: Duration) -> Duration {
     if cfg!(e2e_full) { all } else { core }
 }

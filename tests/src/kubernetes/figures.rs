@@ -16,7 +16,7 @@ pub fn record(name: &str, value: f64, unit: &str) {
         .append(true)
         .open(folder.join("figures.txt"))
         .expect("open target/e2e/figures.txt");
-    // One write, since tests run beside each other.
+    // Use a single write, because tests run in parallel.
     file.write_all(format!("{name}\t{value:.3}\t{unit}\n").as_bytes()).expect("write a figure");
 }
 

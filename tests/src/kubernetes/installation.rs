@@ -1,4 +1,4 @@
-//! Installs the operator differently from what other tests expect. Only for a test that is alone.
+//! Installs the operator differently from what other tests expect. Only for a test that runs alone.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 

@@ -15,7 +15,8 @@ pub struct Answer {
     pub errors: String,
 }
 
-/// Runs kubectl with these arguments: that of `KUBECTL`, of the cluster that was started here, or of the path.
+/// Runs kubectl with these arguments. The program is the one in `KUBECTL`, or else that of the locally started cluster,
+/// or else the one on the path.
 pub fn kubectl(arguments: &[&str]) -> Answer {
     kubectl_with_input(arguments, "")
 }

@@ -1,4 +1,4 @@
-//! A namespace for one test: its own, at the Pod Security level *restricted*, gone when the test has passed.
+//! A separate namespace for one test, at the Pod Security level *restricted*. It is deleted when the test has passed.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -25,8 +25,9 @@ use super::upstream::Upstream;
 /// Label of every namespace of this suite.
 pub const LABEL: &str = "bindproxy.io/e2e";
 
-/// Runs a test beside others in a namespace `e2e-TEST-…`. After a failure its contents are printed, and the namespace
-/// stays without pods (`kubectl delete namespace -l bindproxy.io/e2e` removes all such). With `KEEP=1` it always stays.
+/// Runs a test in parallel with others, in a namespace `e2e-TEST-…`. After a failure its contents are printed, and the
+/// namespace stays without pods (`kubectl delete namespace -l bindproxy.io/e2e` removes all such). With `KEEP=1` it
+/// always stays.
 pub fn with_namespace(test: &str, body: impl FnOnce(&Namespace)) {
     let cluster = cluster();
     let _company = shared();
@@ -56,7 +57,7 @@ fn run(cluster: &'static Cluster, test: &str, body: impl FnOnce(&Namespace)) {
                 // Otherwise the pods take the CPU time of the tests that follow.
                 namespace.kubectl(&["scale", "bindproxies", "--all", "--replicas=0"]);
             }
-            // Again, because the report above has moved it out of sight.
+            // Print the failure again, because the report above has scrolled it out of sight.
             println!("=== {test} failed: {}", message(panic.as_ref()));
             resume_unwind(panic);
         }
@@ -227,7 +228,7 @@ impl Namespace {
         proxies
     }
 
-    /// A BindProxy that somebody else applies, such as Helm.
+    /// A BindProxy that another tool applies, such as Helm.
     pub fn proxies(&self, name: &str) -> Proxies<'_> {
         Proxies::of(self, name)
     }
@@ -244,7 +245,7 @@ impl Namespace {
         })
     }
 
-    /// Deletes it; does not wait.
+    /// Deletes the namespace without waiting.
     pub fn delete(&self) {
         let namespaces: Api<k8s_openapi::api::core::v1::Namespace> = Api::all(self.cluster.client());
         let deleted = self.cluster.ask(namespaces.delete(&self.name, &DeleteParams::background()));

@@ -14,7 +14,7 @@ use super::cluster::{cluster, repository};
 use super::namespace::Namespace;
 use super::pods::Pod;
 
-/// All cuts of a test. Dropping it heals them, and leaves those of other tests.
+/// The network cuts of one test. Dropping this removes them, and leaves those of other tests.
 #[derive(Debug)]
 pub struct Cuts(String);
 

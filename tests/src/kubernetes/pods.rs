@@ -1,5 +1,5 @@
-//! One pod: what the API server says of it, what it says of itself, and ways to end it. Nothing is executed in it; there
-//! is no shell in its image.
+//! One pod: its state according to the API server, the status that it reports itself, and ways to end it. No command is
+//! executed in the pod, because its image has no shell.
 
 use std::fmt;
 use std::fs;
@@ -30,7 +30,7 @@ pub struct Pod {
 }
 
 impl Pod {
-    /// A pod that was listed or got.
+    /// Wraps a pod object that the API server returned.
     pub fn new(namespace: &str, object: core::Pod) -> Self {
         Self { namespace: namespace.to_owned(), object }
     }
@@ -88,7 +88,7 @@ impl Pod {
         self.object.status.as_ref()?.container_statuses.as_ref()?.first()
     }
 
-    /// The same pod as it is now; `None` when it has gone, or another has its name.
+    /// The current state of the same pod; `None` if it is gone, or another pod has its name.
     pub fn again(&self) -> Option<Self> {
         let object = cluster().ask(self.api().get_opt(&self.name())).expect("get a pod")?;
         (object.uid() == self.object.uid()).then(|| Self::new(&self.namespace, object))
@@ -143,7 +143,7 @@ impl Pod {
         self.object.spec.as_ref()?.containers.first().map(|container| container.name.clone())
     }
 
-    /// Deletes it as `kubectl delete pod` does; does not wait.
+    /// Deletes the pod as `kubectl delete pod` does; does not wait.
     pub fn delete(&self) {
         self.delete_with(&DeleteParams::default());
     }
@@ -157,7 +157,7 @@ impl Pod {
         cluster().ask(self.api().delete(&self.name(), parameters)).unwrap_or_else(|error| panic!("{self}: {error}"));
     }
 
-    /// Waits until it is no longer there.
+    /// Waits until the pod no longer exists.
     pub fn until_gone(&self, limit: Duration) {
         wait::until_true(&format!("the end of {self}"), limit, || self.again().is_none());
     }

@@ -1,4 +1,4 @@
-//! A registry on this machine that takes the place of the public one. Only for a test that is alone.
+//! A registry on this machine that takes the place of the public one. Only for a test that runs alone.
 
 use std::fs;
 use std::net::SocketAddr;

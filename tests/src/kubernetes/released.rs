@@ -14,12 +14,12 @@ use crate::scratch::Scratch;
 use super::Pod;
 use super::cluster::{cluster, repository};
 
-/// Gives `localhost/bindproxy:RELEASE` to the nodes.
+/// Loads `localhost/bindproxy:RELEASE` into the nodes.
 pub fn load_proxy(release: Release) {
     load(release, "bindproxy", &release.binary());
 }
 
-/// Gives `localhost/bindproxy-operator:RELEASE` to the nodes.
+/// Loads `localhost/bindproxy-operator:RELEASE` into the nodes.
 pub fn load_operator(release: Release) {
     load(release, "bindproxy-operator", &release.operator());
 }
@@ -35,7 +35,8 @@ pub fn chart(release: Release, scratch: &Scratch) -> PathBuf {
     scratch.join(CHART)
 }
 
-/// Returns false for a pod of this build. The version does not tell, because this build may have that of the release.
+/// Returns false for a pod of this build. The version cannot distinguish them, because this build may have the same
+/// version as the release.
 pub fn runs_earlier_release(pod: &Pod) -> bool {
     let schema = pod.statusz()["configSchema"].as_u64().expect("the schema of the pod's configuration");
     schema < u64::from(CONFIG_SCHEMA)

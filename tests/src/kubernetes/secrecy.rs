@@ -14,7 +14,7 @@ use super::pods::Pod;
 const KINDS: &str = "bindproxies,statefulsets,services,configmaps,serviceaccounts,poddisruptionbudgets,\
                      controllerrevisions,endpointslices,pods,events";
 
-/// A search for words in all of that. The searched text is not kept.
+/// A search for words in all of these outputs. The searched text is not kept.
 #[derive(Debug)]
 pub struct Search {
     places: BTreeMap<String, BTreeSet<String>>,

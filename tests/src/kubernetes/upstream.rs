@@ -25,7 +25,7 @@ impl Upstream {
         SHARED.get_or_init(|| Self::start(Settings::default()))
     }
 
-    /// One of a test's own, to be stopped, frozen or set up otherwise.
+    /// Starts a slapd for one test, which may stop it, freeze it, or configure it differently.
     pub fn start(settings: Settings) -> Self {
         let host = cluster().host_address();
         let mut names = settings.names.clone();
@@ -59,17 +59,17 @@ impl Upstream {
         )
     }
 
-    /// The authority that signed its certificate, as PEM.
+    /// The CA that signed the server's certificate, as PEM.
     pub fn ca(&self) -> String {
         std::fs::read_to_string(&self.slapd.authority().ca_file).expect("read the authority's file")
     }
 
-    /// Where pods find it in clear text.
+    /// The cleartext address at which pods reach the server.
     pub fn address(&self) -> SocketAddr {
         SocketAddr::from((self.host, self.slapd.endpoint().socket_address().port()))
     }
 
-    /// Where pods find it with TLS.
+    /// The TLS address at which pods reach the server.
     pub fn secure_address(&self) -> SocketAddr {
         SocketAddr::from((self.host, self.slapd.ldaps().socket_address().port()))
     }
@@ -81,7 +81,7 @@ pub fn scripted() -> RunningDirectory {
     scripted_with(Options::default())
 }
 
-/// As [`scripted`], with options of one's own (TLS, policy, entries). It listens where pods reach it anyway.
+/// Like [`scripted`], with custom options (TLS, policy, entries). It always listens on an address that pods can reach.
 pub fn scripted_with(options: Options) -> RunningDirectory {
     let listen = SocketAddr::from((cluster().host_address(), 0));
     Directory::start_on_thread(Options { listen, ..options }).expect("start the scripted directory")

@@ -1,4 +1,4 @@
-//! What a cluster's members share: an authority, a hashing key, a token.
+//! What a cluster's members share: a CA, a hashing key, a token.
 
 use crate::certificates::Authority;
 use crate::scratch::Scratch;

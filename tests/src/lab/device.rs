@@ -11,7 +11,7 @@ use crate::wait::Stopwatch;
 
 use super::pod::Pod;
 
-/// Every answer's code, and the longest that one took at each pod.
+/// The result code of every answer, and the longest response time at each pod.
 #[derive(Clone, Debug)]
 pub struct Answers {
     pub codes: Vec<u32>,

@@ -18,7 +18,7 @@ use rustls::{ClientConnection, ServerConnection, StreamOwned};
 use crate::wait::{self, PATIENCE};
 use crate::{certificates, socket};
 
-/// A member answers this after it has handled all earlier messages, so its answer marks the end.
+/// A member answers this message after it has handled all earlier ones, so its answer marks the end of the exchange.
 const LAST_WORD: Message = Message::Barrier { number: 0 };
 /// How often the listening thread checks whether it should stop.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 #[derive(Clone)]
 pub struct Impostor {
     tls: tls::PeerTls,
-    /// Its first message. If this has no keys yet, it takes those of the other side.
+    /// The fake peer's first message. If it has no keys yet, those of the other side are used.
     pub hello: Hello,
     /// Works with the other side's hashing keys, whatever `hello` says.
     pub adopts_keys: bool,
@@ -40,9 +40,9 @@ pub struct Impostor {
 pub struct Heard {
     /// Messages in their order.
     pub messages: Vec<Message>,
-    /// Their bytes as they were before TLS.
+    /// The plaintext bytes of the messages, without TLS.
     pub octets: Vec<u8>,
-    /// How it ended; `None` when it was still open.
+    /// How the connection ended; `None` if it was still open.
     pub end: Option<String>,
 }
 
@@ -72,8 +72,8 @@ impl Heard {
 }
 
 impl Impostor {
-    /// Returns a peer that presents `identity`, and claims to belong to `cluster`. It trusts certificates from the
-    /// authority in `ca_file` that carry the URI of `believed`.
+    /// Returns a peer that presents `identity`, and claims to belong to `cluster`. It trusts certificates from the CA
+    /// in `ca_file` that carry the URI of `believed`.
     pub fn new(identity: &certificates::Identity, ca_file: &Path, believed: &str, cluster: &str) -> Self {
         let read = |path: &Path| std::fs::read(path).expect("read a PEM file");
         let shown = Identity::new(
@@ -109,7 +109,8 @@ impl Impostor {
         self
     }
 
-    /// Connects to a member, greets, says `more`, and listens until it has answered that or closed the connection.
+    /// Connects to a member, sends the greeting and `more`, and reads until the member has answered or closed the
+    /// connection.
     pub fn dial(&self, address: SocketAddr, more: &[Message]) -> Heard {
         let session =
             ClientConnection::new(Arc::clone(&self.tls.client), tls::peer_server_name()).expect("a TLS session");
@@ -117,7 +118,7 @@ impl Impostor {
         let mut stream = StreamOwned::new(session, stream);
         stream.sock.set_read_timeout(Some(PATIENCE)).expect("set a read timeout");
         let mut heard = Heard::default();
-        // In one write, so that a refusal is read and not lost behind a write that fails.
+        // Send everything in one write, so that a rejection is read instead of being lost after a failed write.
         let said = [&[Message::Hello(self.hello.clone())], more, &[LAST_WORD]].concat();
         match say(&mut stream, &said) {
             Ok(()) => listen(&mut stream, &mut heard, |_, _| Ok(())),
@@ -126,7 +127,7 @@ impl Impostor {
         heard
     }
 
-    /// Waits at an address where members dial it; what they say on each connection is kept.
+    /// Listens at an address that members connect to, and records what they send on each connection.
     pub fn wait_at(self, address: SocketAddr) -> Waiting {
         let listener = TcpListener::bind(address).expect("bind the impostor's port");
         listener.set_nonblocking(true).expect("make a listener that does not block");
@@ -193,7 +194,7 @@ struct Records {
     ended: Mutex<Vec<Heard>>,
 }
 
-/// An [`Impostor`] at its port.
+/// An [`Impostor`] that listens on its port.
 pub struct Waiting {
     heard: Arc<Records>,
     ended: Arc<AtomicBool>,
@@ -279,7 +280,8 @@ fn listen<S: Read + Write>(
 pub fn replay(address: SocketAddr, octets: &[u8]) -> Vec<u8> {
     let mut stream = TcpStream::connect(address).expect("connect to the member");
     stream.set_read_timeout(Some(PATIENCE)).expect("set a read timeout");
-    // Without the end of the stream, the member would wait for more before it looks at what came behind the first record.
+    // Close the stream. Otherwise the member would wait for more data before it processes what follows the first
+    // record.
     let _closed_in_the_middle = stream.write_all(octets).and_then(|()| stream.shutdown(std::net::Shutdown::Write));
     let mut answer = Vec::new();
     let mut chunk = [0; 16 << 10];

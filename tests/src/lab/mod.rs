@@ -41,7 +41,7 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// The namespaces and the files, with no process running.
+    /// Creates the namespaces and the files, without starting any process.
     pub fn prepare(plan: &Plan) -> Self {
         let network = Network::new(plan.pods);
         let scratch = Scratch::new("lab");
@@ -105,7 +105,7 @@ impl Lab {
         &self.network
     }
 
-    /// The authority, keys and token of the cluster.
+    /// The CA, keys and token of the cluster.
     pub fn credentials(&self) -> &Credentials {
         &self.credentials
     }
@@ -125,7 +125,7 @@ impl Lab {
         SocketAddr::from((self.network.root(), port))
     }
 
-    /// Makes [`PEERS`] the addresses of exactly these pods.
+    /// Makes [`PEERS`] resolve to the addresses of exactly these pods.
     pub fn announce(&self, numbers: &[usize]) {
         let addresses = numbers.iter().map(|&number| IpAddr::V4(self.network.address(number))).collect();
         self.names.set_addresses(PEERS, addresses);
@@ -153,8 +153,8 @@ impl Lab {
         self.running().iter().map(|pod| pod.metric(name, labels)).sum()
     }
 
-    /// Returns the number of messages about leases that the running pods have received. A question to an owner and its
-    /// first answer are two.
+    /// Returns the number of messages about leases that the running pods have received. A request to a coordinating
+    /// member and its first answer count as two.
     pub fn lease_messages(&self) -> f64 {
         self.sum("bindproxy_cluster_messages_total", &[("direction", "in"), ("kind", "lease")])
     }

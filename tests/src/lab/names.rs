@@ -1,4 +1,4 @@
-//! A name server that says what the test wants, over UDP and TCP.
+//! A name server with records that the test controls, over UDP and TCP.
 
 use std::collections::HashMap;
 use std::io::{Read, Write};
@@ -19,7 +19,7 @@ pub const SERVFAIL: u8 = 2;
 const NXDOMAIN: u8 = 3;
 pub const REFUSED: u8 = 5;
 
-/// How long an answer may be kept: shorter than any interval at which members look again.
+/// How long an answer may be kept: shorter than any interval at which members repeat a lookup.
 const TTL_SECONDS: u32 = 1;
 /// An answer over UDP is no longer than this; a longer one is asked for again over TCP.
 const UDP_LIMIT: usize = 1232;
@@ -48,7 +48,7 @@ pub enum Manner {
     #[default]
     Prompt,
     Late(Duration),
-    /// It answers with this code and no record.
+    /// The server answers with this response code and no record.
     Failing(u8),
     Silent,
 }
@@ -57,7 +57,7 @@ pub enum Manner {
 struct Zone {
     manner: Mutex<Manner>,
     names: Mutex<HashMap<String, Records>>,
-    /// Instead of [`TTL_SECONDS`].
+    /// Overrides [`TTL_SECONDS`].
     ttl_seconds: Mutex<Option<u32>>,
     questions: AtomicU64,
     ended: AtomicBool,
@@ -169,8 +169,8 @@ impl Zone {
         Ok(())
     }
 
-    /// The whole answer to a question of one name (RFC 1035), truncated to its head when it is longer
-    /// than `limit`; `None` for what is no question.
+    /// Returns the whole answer to a query for one name (RFC 1035), truncated to its header if it is longer than
+    /// `limit`. Returns `None` if the message is not a query.
     fn answer(&self, message: &[u8], limit: usize) -> Option<Vec<u8>> {
         let mut name = Vec::new();
         let mut at = 12;

@@ -25,7 +25,8 @@ const PROGRAMS: [&str; 2] = ["/sbin/ip", "/usr/sbin/nft"];
 const FIRST_HOST: u8 = 10;
 const FIRST_STRANGER: u8 = 100;
 
-/// The packet filter of the bridge: what is in the set is dropped, and what [`Network::lose`] adds to the chain `lossy`.
+/// The packet filter of the bridge. It drops the traffic that is listed in the set, and the traffic that
+/// [`Network::lose`] adds to the chain `lossy`.
 const FILTER: &str = "table bridge lab {
   set cut {
     type ipv4_addr . ipv4_addr
@@ -63,7 +64,7 @@ impl Network {
         let members: Vec<String> = (0..members).map(|member| format!("{hub}-{member}")).collect();
         let interface = format!("bp{process:x}.{number:x}");
 
-        // One lab after the other: the address must be taken before the next one looks for a free one.
+        // Create labs one at a time: one lab must take its address before the next looks for a free one.
         static MAKING: Mutex<()> = Mutex::new(());
         let making = MAKING.lock();
         let subnet = free_subnet();
@@ -165,7 +166,8 @@ impl Drop for Network {
         for name in self.members.iter().chain([&self.hub]) {
             remove(name);
         }
-        // The kernel takes a deleted namespace down some time later; a new lab must not meet its address.
+        // The kernel removes a deleted namespace only some time later, and a new lab must not conflict with its
+        // address.
         let _gone_with_its_peer = Command::new("ip").args(["link", "delete", &self.interface]).output();
     }
 }

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 /// How members find each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Discovery {
-    /// A list of all members' addresses, their own among them.
+    /// A list of all members' addresses, including the member's own.
     Static,
     /// The addresses of [`super::PEERS`].
     Dns,
@@ -25,7 +25,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Plans `pods` members in front of a directory. Only its port is used, so it must listen on 0.0.0.0.
+    /// Plans `pods` members in front of a directory. Only the directory's port is used, so the directory must listen on
+    /// 0.0.0.0.
     pub fn new(pods: usize, directory: SocketAddr) -> Self {
         Self {
             pods,

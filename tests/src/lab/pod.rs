@@ -124,7 +124,7 @@ impl Pod {
         SocketAddr::from((self.address, ADMIN))
     }
 
-    /// Replaces one of its files atomically, as an editor or the kubelet does.
+    /// Replaces one of the pod's files atomically, as an editor or the kubelet does.
     pub fn put(&self, file: &str, content: &[u8]) {
         let new = self.directory.join(format!("{file}.new"));
         std::fs::write(&new, content).unwrap_or_else(|error| panic!("write {}: {error}", new.display()));
@@ -135,20 +135,20 @@ impl Pod {
         std::fs::read(self.directory.join(file)).expect("read a file of the pod")
     }
 
-    /// Replaces its certificate. Takes effect at the next reload.
+    /// Replaces the pod's certificate. Takes effect at the next reload.
     pub fn set_identity(&self, identity: &Identity) {
         let read = |path: &Path| std::fs::read(path).expect("read a certificate or its key");
         self.put("node-key.pem", &read(&identity.key_file));
         self.put("node.pem", &read(&identity.certificate_file));
     }
 
-    /// Replaces its hashing key, and keeps the old one as `previousKeyFile`. Takes effect at the next reload.
+    /// Replaces the pod's hashing key, and keeps the old one as `previousKeyFile`. Takes effect at the next reload.
     pub fn rotate_hash_key(&mut self, new: &[u8; 32]) {
         self.put("previous.key", &self.file("hash.key"));
         self.configuration.has_previous_key = true;
         self.write_configuration();
         // This comes last, because the pod may reload at any moment. If it found the new key without the previous one,
-        // it would lose what it has remembered.
+        // it would lose its cached failures.
         self.put("hash.key", new);
     }
 
@@ -278,7 +278,7 @@ impl Pod {
         self.process.as_ref().expect("the process runs")
     }
 
-    /// Returns its log, including that of earlier starts.
+    /// Returns the pod's log, including that of earlier starts.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&self.file("log")).into_owned()
     }
@@ -298,12 +298,12 @@ impl Pod {
         self.metric("bindproxy_cluster_links", &[("direction", direction)])
     }
 
-    /// Returns whether its join finished before the timeout.
+    /// Returns whether the pod finished joining the cluster before the timeout.
     pub fn joined_completely(&self) -> bool {
         self.metric("bindproxy_cluster_joined", &[("complete", "true")]) == 1.0
     }
 
-    /// Returns the number of binds for which it asked another member.
+    /// Returns the number of binds for which the pod asked another member for a lease.
     pub fn leases(&self) -> f64 {
         self.metric("bindproxy_cluster_leases_total", &[])
     }
@@ -317,8 +317,8 @@ impl Pod {
         self.flush_as(&serde_json::json!({ "name": name }))
     }
 
-    /// Waits until all other members have processed its gossip so far. It flushes an unused name, because members
-    /// acknowledge a flush only after all earlier messages.
+    /// Waits until all other members have processed this pod's gossip so far. It flushes an unused name, because
+    /// members acknowledge a flush only after all earlier messages.
     pub fn wait_until_heard(&self) {
         assert_eq!(self.flush("cn=no such name").unreachable, [""; 0]);
     }

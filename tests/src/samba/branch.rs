@@ -13,7 +13,8 @@ use crate::{packages, ports};
 
 const MAY_BE_CACHED: &str = "Allowed RODC Password Replication Group";
 
-/// The read-only controller replicates nothing after it has joined, and leaves to the hub what it has not cached.
+/// The read-only controller replicates nothing after it has joined, and relies on the hub (the writable controller) for
+/// anything it has not cached.
 #[derive(Debug)]
 pub struct Branch {
     pub hub: Samba,
@@ -23,7 +24,8 @@ pub struct Branch {
 }
 
 impl Branch {
-    /// `fill` writes to the hub what both shall have. The passwords of the `cached` accounts are copied too.
+    /// `fill` writes the data that both controllers need to the hub. The passwords of the `cached` accounts are copied
+    /// too.
     pub fn start(cached: &[&str], fill: impl FnOnce(&Samba)) -> Self {
         packages::require(&["/usr/sbin/smbd", "/usr/sbin/winbindd"]);
         let hub = Samba::start_with("0", 0, Role::InBranch);
@@ -66,7 +68,7 @@ impl Branch {
     }
 }
 
-/// Adds `settings` to `smb.conf`, with those that keep a controller from looking for others on the network.
+/// Adds `settings` to `smb.conf`, along with settings that keep a controller from looking for others on the network.
 pub(super) fn configure(scratch: &Scratch, settings: &str) {
     let file = scratch.join("etc/smb.conf");
     let (written, directory) = (std::fs::read_to_string(&file).expect("read smb.conf"), scratch.path().display());

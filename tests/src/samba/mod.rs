@@ -28,7 +28,7 @@ pub const ADMINISTRATOR_PASSWORD: &str = "Adm1n.Passw0rd";
 const LDAP_PORT: u16 = 389;
 const LDAPS_PORT: u16 = 636;
 const FIXED_PORTS: [u16; 4] = [LDAP_PORT, LDAPS_PORT, 3268, 3269];
-/// At level 5 it logs each search with its client.
+/// At level 5 Samba logs each search with its client.
 const LOG_LEVELS: &str = "5 auth_json_audit:3 auth:1 auth_audit:1 ldb:1 dsdb_audit:1 dsdb_json_audit:1 \
                           dsdb_password_audit:1 dsdb_password_json_audit:1 dsdb_transaction_audit:1 \
                           dsdb_transaction_json_audit:1 dsdb_group_audit:1 dsdb_group_json_audit:1";
@@ -51,7 +51,7 @@ enum Role {
 }
 
 impl Samba {
-    /// The instance that the tests of one binary share. Starting it takes 10 to 40 seconds and root's rights.
+    /// The instance that the tests of one binary share. Starting it takes 10 to 40 seconds and requires root.
     pub fn shared() -> &'static Self {
         static SHARED: OnceLock<Samba> = OnceLock::new();
         SHARED.get_or_init(Self::start)
@@ -61,8 +61,8 @@ impl Samba {
         Self::start_with(LOG_LEVELS, 0, Role::Alone)
     }
 
-    /// Starts one that is quicker, because it does not log what [`Samba::binds`] needs. It takes the password before
-    /// the present one for so many minutes; the default of Samba and Windows is 60.
+    /// Starts a faster controller, which does not log what [`Samba::binds`] needs. It accepts the previous password for
+    /// the given number of minutes; the default of Samba and Windows is 60.
     pub fn start_quiet(former_password_minutes: u32) -> Self {
         Self::start_with("0", former_password_minutes, Role::Alone)
     }
@@ -85,12 +85,12 @@ impl Samba {
         Self { process, scratch, address, ca_file: authority.ca_file, log_levels, role }
     }
 
-    /// Ends it at once.
+    /// Stops the controller immediately.
     pub fn stop(&mut self) {
         self.process.kill();
     }
 
-    /// Starts it again after [`Samba::stop`], with what it knew.
+    /// Restarts the controller after [`Samba::stop`], keeping its data.
     pub fn start_again(&mut self) {
         self.process = launch(&self.scratch, self.address, self.log_levels, self.role);
     }
@@ -115,8 +115,7 @@ impl Samba {
         self.endpoint().secured(Security::StartTls, &self.ca_file)
     }
 
-    /// A connection bound as the domain's administrator; over TLS, because passwords can be set on
-    /// no other.
+    /// Returns a connection bound as the domain administrator. It uses TLS, because passwords can only be set over TLS.
     pub fn admin(&self) -> Connection {
         let mut connection = self.ldaps().connect();
         assert_eq!(connection.bind(ADMINISTRATOR, ADMINISTRATOR_PASSWORD), 0);
@@ -196,7 +195,7 @@ impl Samba {
         self.number(dn, "lockoutTime") != 0
     }
 
-    /// Simple binds with this name, written in this way, that the authentication audit shows.
+    /// Returns the number of simple binds with exactly this spelling of the name in the authentication audit log.
     pub fn binds(&self, name: &str) -> usize {
         let accounts = self.process.log().lines().filter_map(simple_bind_account).collect::<Vec<_>>();
         accounts.iter().filter(|account| *account == name).count()
@@ -227,7 +226,7 @@ pub fn unicode_password(password: &str) -> Vec<u8> {
     format!("\"{password}\"").encode_utf16().flat_map(u16::to_le_bytes).collect()
 }
 
-/// The name that a simple bind was asked for, when `line` reports one.
+/// Returns the bind name if `line` reports a simple bind.
 fn simple_bind_account(line: &str) -> Option<String> {
     let event: serde_json::Value = serde_json::from_str(line.trim()).ok()?;
     let authentication = &event["Authentication"];

@@ -14,14 +14,14 @@ pub(super) enum Kind {
     /// OpenLDAP with ppolicy. Failures older than the window do not count; without a window, all of them do. A locked
     /// account gets a bare 49, whether the password is right or wrong.
     OpenLdap { window: Option<Duration> },
-    /// Active Directory: the counter starts over when the last failure is older than the window;
-    /// answers tell wrong (52e) from locked (775).
+    /// Active Directory: the counter starts over when the last failure is older than the window; answers distinguish an
+    /// incorrect password (52e) from a locked account (775).
     ActiveDirectory { window: Duration },
     /// 389 DS: the counter starts over one window after the first failure, in whole seconds. A locked account gets 19.
     DirectoryServer389 { window: Duration },
 }
 
-/// How the lockout is set.
+/// The directory's lockout settings.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Settings {
     pub(super) kind: Kind,
@@ -36,7 +36,7 @@ pub(super) enum Check {
     Right,
     Wrong,
     Locked,
-    /// It did not look at the password, and says so with this code.
+    /// The directory did not check the password, and returns this result code.
     Unchecked(u32),
 }
 
@@ -71,7 +71,7 @@ impl Directory {
             return Check::Locked;
         }
         let account = &mut self.accounts[name];
-        // At 389 DS and Samba the failures outlast the lock, so that one more locks again.
+        // In 389 DS and Samba, the failure count outlasts the lockout, so one more failure locks the account again.
         if account.locked_at.take().is_some() && matches!(kind, Kind::OpenLdap { .. }) {
             account.failures.clear();
         }
@@ -121,7 +121,7 @@ impl Directory {
         self.accounts[name].changed.is_some() || !matches!(self.settings.kind, Kind::OpenLdap { .. })
     }
 
-    /// Returns true if the account still has a failure of this time.
+    /// Returns true if the account still has a failure with this timestamp.
     pub(super) fn has_failure(&self, name: usize, at: Tick) -> bool {
         self.accounts[name].failures.contains(&at)
     }

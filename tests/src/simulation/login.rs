@@ -7,7 +7,7 @@ pub(super) type Pair = (usize, u32);
 
 pub(super) const VERSION_2: u32 = 1 << 31;
 
-/// Returns the password, whatever the version.
+/// Returns the password without the LDAP version bit.
 pub(super) fn password(pair: Pair) -> u32 {
     pair.1 & !VERSION_2
 }

@@ -1,4 +1,4 @@
-//! The product's decisions in virtual time, on one thread. The same seed replays the same run.
+//! Simulates the proxy's decision logic in virtual time, on one thread. The same seed replays the same run.
 //!
 //! [`cluster`] simulates the negative cache of one pod or of several members, [`accounts`] account state and the soft
 //! lockout, and [`searches`] the search cache.
@@ -29,53 +29,54 @@ pub struct Report {
     pub presented: u64,
     /// Binds that were answered from the negative cache.
     pub cached: u64,
-    /// Those of them whose failure another node had recorded.
+    /// Cached answers whose failure another node had recorded.
     pub cached_elsewhere: u64,
     /// Binds that waited for an identical attempt of the same node.
     pub waited: u64,
-    /// Binds that the owner of their name told to wait, or answered itself.
+    /// Binds that the coordinator of their name told to wait, or answered itself.
     pub waited_elsewhere: u64,
     /// Attempts for which another member granted the lease.
     pub granted: u64,
-    /// Attempts that were sent without a lease, because the owner did not answer in time.
+    /// Attempts that were sent without a lease, because the coordinator did not answer in time.
     pub unleased: u64,
     /// Attempts that reached the directory.
     pub received: u64,
     /// Attempts that ended without an answer.
     pub faults: u64,
     pub locks: u64,
-    /// Passwords that the soft lockout did not try.
+    /// Passwords that soft lockout throttled.
     pub held_back: u64,
     /// How often the first sentence of `explain` said "can log in", and (the next field) "locked out".
     pub said_open: u64,
     pub said_locked: u64,
-    /// Right passwords that the proxy refused by itself, in cases that the rules allow.
+    /// Correct passwords that the proxy itself rejected, in cases that the rules allow.
     pub right_refused: u64,
-    /// Different wrong passwords that would have logged in, had they been the right one.
+    /// Distinct incorrect passwords that were checked, meaning that they would have logged in if they had been correct.
     pub checked: u64,
     /// Runs of guesses after which the right password has reached the directory.
     pub runs_proven: u64,
-    /// Binds of sources that the limit on guessing had stopped.
+    /// Binds from sources that were blocked by the guess limit.
     pub stopped: u64,
-    /// Those of them with the right password. Each has needed the exception that the account would be locked directly.
+    /// Blocked binds with the correct password. Each was allowed only because the account would have been locked
+    /// without the proxy.
     pub right_stopped: u64,
-    /// Those that came after a change, which their member had failed to read.
+    /// Blocked binds that came after a password change, which their member had failed to read.
     pub stopped_unread: u64,
     pub acknowledged: u64,
     /// Rounds of anti-entropy that found a difference.
     pub repaired: u64,
     /// How often a clock was moved so far forward that cached failures had to be dropped.
     pub jumped: u64,
-    /// State files that were restored, and (the next field) those of them that had to lose nothing.
+    /// State files that were restored, and (in the next field) those whose restore had to be lossless.
     pub restored: u64,
     pub restored_exactly: u64,
-    /// How often a node stopped trusting the directory's refusals.
+    /// How often a node marked the directory as suspect.
     pub distrusted: u64,
-    /// Extra tries of passwords that a distrusted server has refused.
+    /// Extra attempts with passwords that a suspect server has rejected.
     pub extra_tries: u64,
     /// Failures and passwords about which all nodes agreed in the end.
     pub agreed: u64,
-    /// Purges of other entries because the last good password failed.
+    /// Purges of other entries because the last known-good password failed.
     pub others_purged: u64,
     /// Verdicts that came too late to be recorded.
     pub late: u64,
@@ -124,10 +125,10 @@ impl Report {
     }
 }
 
-/// A promise that did not hold.
+/// A violated guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// The seed that replays it.
+    /// The seed that replays the violation.
     pub seed: u64,
     /// Virtual milliseconds since the start.
     pub at: u64,

@@ -34,12 +34,12 @@ pub struct Identity {
 pub struct Authority {
     signer: Signer,
     directory: PathBuf,
-    /// PEM file with the authority's certificate.
+    /// PEM file with the CA's certificate.
     pub ca_file: PathBuf,
 }
 
 impl Signer {
-    /// Makes an authority with the subject `CN=name`.
+    /// Makes a CA with the subject `CN=name`.
     pub fn new(name: &str) -> Self {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -63,7 +63,8 @@ impl Signer {
     }
 }
 
-/// rcgen's default is P-384. OpenSSL 3.0 is very slow with that, so the benchmarks would flatter the proxy beside haproxy.
+/// rcgen's default is P-384. OpenSSL 3.0 is very slow with that, so the benchmarks would unfairly favor the proxy over
+/// haproxy.
 fn p256_key() -> KeyPair {
     KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("generate a key")
 }
@@ -90,7 +91,7 @@ impl Pair {
 }
 
 impl Authority {
-    /// Makes an authority; its certificate becomes `ca.crt` in `directory`.
+    /// Makes a CA; its certificate becomes `ca.crt` in `directory`.
     pub fn new(directory: &Path) -> Self {
         let signer = Signer::new("bindproxy tests authority");
         std::fs::create_dir_all(directory).expect("make the certificates' directory");

@@ -25,7 +25,7 @@ pub struct MemberConfig {
     pub cluster_name: String,
     /// `None` leaves the name to `BINDPROXY_NODE_NAME` or the host name.
     pub node_name: Option<String>,
-    /// Where it listens for the other members.
+    /// Where the member listens for the other members.
     pub address: SocketAddr,
     /// The value of `cluster.discovery`, in YAML's flow style.
     pub discovery: String,
@@ -77,7 +77,7 @@ impl MemberConfig {
         Self { node_name: Some(node_name.to_owned()), ..self }
     }
 
-    /// Makes it look for the other members only at these addresses.
+    /// Makes the member look for the other members only at these addresses.
     pub fn with_seeds(self, seeds: &[SocketAddr]) -> Self {
         Self { discovery: static_discovery(seeds), ..self }
     }

@@ -46,7 +46,7 @@ pub enum Security {
 pub struct Endpoint {
     pub address: Address,
     pub security: Security,
-    /// The authority that signed the server's certificate.
+    /// The CA that signed the server's certificate.
     pub ca_file: Option<PathBuf>,
     /// The name that the server's certificate must carry.
     pub server_name: String,

@@ -2,7 +2,7 @@
 
 use rustix::process::{Resource, Rlimit};
 
-/// Servers inherit the limit, and slapd allocates memory for all of it.
+/// Servers inherit the limit, and slapd allocates memory for every file that the limit allows.
 const FILES: u64 = 16_384;
 
 /// Raises the limit. The tests of one binary together open more connections than the usual 1,024 files allow.

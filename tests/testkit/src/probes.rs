@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::wait::Stopwatch;
 
-/// The kubelet restarts a pod after so many failures in a row.
+/// The kubelet restarts a pod after this many failures in a row.
 pub const FAILURE_THRESHOLD: usize = 3;
 
 const CONNECTIONS_PER_BURST: usize = 200;

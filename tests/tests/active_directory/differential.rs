@@ -1,4 +1,4 @@
-//! Odd but legal LDAP is answered through the proxy as without it.
+//! Unusual but legal LDAP requests get the same answers with and without the proxy.
 
 use bindproxy_tests::active_directory::{Account, ActiveDirectory};
 use bindproxy_tests::differential::step::PASSWORDS;

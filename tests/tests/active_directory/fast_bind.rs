@@ -1,4 +1,4 @@
-//! Fast bind mode, which only a connection that has never had a login may ask for.
+//! Fast bind mode, which a client may request only on a connection that has never logged in.
 
 use bindproxy_tests::active_directory::{Account, ActiveDirectory};
 use bindproxy_tests::proxy::Configuration;

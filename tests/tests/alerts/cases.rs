@@ -21,7 +21,7 @@ fn files() -> Vec<(String, String)> {
     files
 }
 
-/// Every expectation: the alert, and the labels of those that fire.
+/// Returns every expectation of the cases: the alert's name, and the labels of its firing instances.
 fn expectations() -> Vec<(String, Vec<Value>)> {
     let mut found = Vec::new();
     for (_, text) in files() {
@@ -66,7 +66,7 @@ fn each_alert_has_a_case_in_which_it_fires_and_one_in_which_it_does_not() {
         let wanted = (rule.alert.as_str(), rule.severity.as_str());
         assert!(firing.contains(&wanted), "{wanted:?} fires in no case");
     }
-    // promtool is content with an alert that does not exist, as long as it is to be silent.
+    // promtool accepts a nonexistent alert, as long as the case expects it not to fire.
     for (alert, _) in &expectations {
         assert!(rules.iter().any(|rule| rule.alert == *alert), "there is no alert {alert}");
     }

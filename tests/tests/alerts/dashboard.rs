@@ -1,4 +1,4 @@
-//! The Grafana dashboard: every query is valid, asks for what is exported, and combines the pods in the right way.
+//! The Grafana dashboard: every query is valid, uses only exported metrics, and aggregates the pods correctly.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,8 @@ const OPEN_ROWS: [&str; 4] = [
     "What did it prevent?",
     "Is somebody guessing? (the four counts stay 0 unless softLockout or spraying is on)",
 ];
-/// A unit of Grafana's grid is 38 pixels high, so these fit into a browser on a screen of 1,080.
+/// A unit of Grafana's grid is 38 pixels high, so this many units fit into a browser on a screen that is 1,080 pixels
+/// high.
 const SCREEN_HEIGHT: u64 = 22;
 const VARIABLES: [&str; 4] = ["datasource", "namespace", "bindproxy", "pod"];
 
@@ -36,7 +37,7 @@ fn every_query_is_valid() {
 }
 
 #[test]
-fn every_query_asks_for_what_is_exported_and_follows_the_variables() {
+fn every_query_uses_exported_metrics_and_the_dashboard_variables() {
     let exported = Exported::by_everybody();
     let chosen = [("namespace", "the-namespace"), ("bindproxy", "the-bindproxy")];
     for Query { panel: title, expression: query, .. } in Dashboard::read().queries(&chosen) {
@@ -76,7 +77,7 @@ fn variables_are_taken_from_metrics_that_exist() {
 }
 
 #[test]
-fn the_four_questions_fit_on_one_screen_and_the_other_rows_are_collapsed() {
+fn the_expanded_rows_fit_on_one_screen_and_the_other_rows_are_collapsed() {
     let dashboard = Dashboard::read();
     let rows = dashboard.top_level().iter().filter(|panel| panel["type"] == "row");
     let (collapsed, open): (Vec<&Value>, Vec<&Value>) = rows.partition(|row| row["collapsed"] == true);
@@ -128,10 +129,11 @@ fn every_panel_has_its_own_id_and_title_a_description_and_a_unit() {
     }
 }
 
-/// A state timeline with thresholds goes by those, so a standby operator would be red although its state says blue. And
-/// Grafana gives a missing figure the lowest step, so "no data" would be green while all proxies are down.
+/// A state timeline with thresholds takes its colors from them, so a standby operator would be red although its state
+/// is mapped to blue. And Grafana gives a missing value the color of the lowest step, so "no data" would be green while
+/// all proxies are down.
 #[test]
-fn thresholds_colour_neither_named_states_nor_missing_figures() {
+fn thresholds_do_not_color_named_states_or_missing_values() {
     for panel in Dashboard::read().panels() {
         let (title, field) = (&panel["title"], &panel["fieldConfig"]["defaults"]);
         if field["color"]["mode"] == "thresholds" {
@@ -165,7 +167,7 @@ fn assert_figure(panel: &str, series: &[(impl AsRef<str>, &str)], figure: f64) {
 }
 
 #[test]
-fn proxies_are_told_from_other_targets_whatever_their_job_is_called() {
+fn proxies_are_distinguished_from_other_targets_whatever_their_job_name() {
     let series = [
         (r#"up{job="bindproxy",instance="never-answered"}"#, "0x5"),
         (r#"up{job="mail/corp",bindproxy="corp",instance="never-answered"}"#, "0x5"),
@@ -181,7 +183,7 @@ fn proxies_are_told_from_other_targets_whatever_their_job_is_called() {
 }
 
 #[test]
-fn a_partition_shows_but_a_member_that_shuts_down_or_a_proxy_without_a_cluster_does_not() {
+fn members_count_as_cut_off_in_a_partition_but_not_during_shutdown_or_without_a_cluster() {
     // For each proxy: its cluster, its connected members, whether it has joined, and whether it drains.
     let assert_cut_off = |proxies: &[(&str, [&str; 3])], figure| {
         let mut series = Vec::new();
@@ -203,7 +205,7 @@ fn a_partition_shows_but_a_member_that_shuts_down_or_a_proxy_without_a_cluster_d
 }
 
 #[test]
-fn a_server_counts_once_however_many_proxies_find_it_down_or_sick() {
+fn a_server_counts_once_however_many_proxies_find_it_down_or_degraded() {
     let series = [
         (r#"bindproxy_upstream_up{pod="0",upstream="dc1"}"#, "0x5"),
         (r#"bindproxy_upstream_endpoints{pod="0",upstream="dc1",state="down"}"#, "1x5"),
@@ -234,7 +236,7 @@ fn a_server_counts_once_however_many_proxies_find_it_down_or_sick() {
 /// Both gauges are 0 in shadow mode and while an upstream is down, also at a site that reads accounts. The figure is 0
 /// for "at risk", 1 for "not confirmed" and 2 for "safe".
 #[test]
-fn a_site_is_at_risk_only_if_a_pod_knows_a_risk_and_safe_only_if_all_are() {
+fn a_site_is_at_risk_only_if_a_pod_reports_a_risk_and_safe_only_if_all_pods_are_safe() {
     let series = [
         (r#"bindproxy_lockout_safe{bindproxy="safe",pod="0"}"#, "1x5"),
         (r#"bindproxy_lockout_at_risk{bindproxy="safe",pod="0"}"#, "0x5"),
@@ -276,7 +278,7 @@ fn a_lockout_that_several_members_have_prevented_counts_once() {
 }
 
 #[test]
-fn the_shares_of_members_that_count_lockouts_together_are_added() {
+fn lockout_counts_that_members_divide_among_themselves_are_summed() {
     let series = [
         (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="corp",pod="0",instance="a"}"#, "0 25 stale"),
         (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="corp",pod="0",instance="replaced"}"#, "_ _ _ 0 5 5"),
@@ -289,9 +291,9 @@ fn the_shares_of_members_that_count_lockouts_together_are_added() {
     assert_figure("Lockouts prevented, at least", &series, 60.0 + 4.0);
 }
 
-/// A member sees only the failures at itself, and misses the logins between them at the others.
+/// A member sees only its own failures, and misses the logins that other members handle between those failures.
 #[test]
-fn a_member_without_a_share_of_the_lockouts_adds_none_of_its_own_count() {
+fn a_member_without_a_share_of_the_cluster_lockout_count_does_not_add_its_local_count() {
     let series = [
         (r#"bindproxy_cluster_joined{complete="true",bindproxy="corp",pod="0",instance="a"}"#, "1x5"),
         (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="corp",pod="0",instance="a"}"#, "0x5"),
@@ -306,14 +308,14 @@ fn a_member_without_a_share_of_the_lockouts_adds_none_of_its_own_count() {
 }
 
 #[test]
-fn the_signal_to_enforce_covers_a_week() {
+fn the_panel_for_logins_that_shadow_mode_would_reject_covers_a_week() {
     let dashboard = Dashboard::read();
     let panel = dashboard.first_screen().find(|panel| panel["title"] == "Shadow: would have refused a login");
     assert_eq!(panel.unwrap()["timeFrom"], "7d");
 }
 
 #[test]
-fn a_pod_keeps_its_line_when_it_is_replaced() {
+fn a_replaced_pod_continues_the_same_line_in_a_graph() {
     let series = [
         (r#"bindproxy_build_info{pod="0",instance="former",version="1"}"#, "1x5"),
         (r#"process_resident_memory_bytes{pod="0",instance="former"}"#, "7x5"),

@@ -14,19 +14,19 @@ use crate::operator_metrics;
 
 /// Labels that scraping adds to every series.
 const SCRAPED: [&str; 5] = ["namespace", "pod", "bindproxy", "instance", "job"];
-/// The label that queries of the dashboard make of `pod`, or of `instance` where there are no pods.
+/// The label that dashboard queries derive from `pod`, or from `instance` where there are no pods.
 const DERIVED: &str = "proxy";
-/// Labels whose values come from the configuration: any value may be asked for.
+/// Labels whose values come from the configuration: a query may use any value.
 const OPEN: [&str; 10] =
     ["listener", "upstream", "from", "to", "hash", "role", "version", "revision", "le", "statefulset"];
-/// Of others: the metric and its labels.
+/// Metrics that other programs export, with their labels.
 const FOREIGN: [(&str, &[&str]); 3] = [
     ("up", &[]),
     ("kube_statefulset_replicas", &["statefulset"]),
     ("kube_statefulset_status_replicas_ready", &["statefulset"]),
 ];
 
-/// By metric, then by label, the values that are exported; none: any.
+/// The exported label values, by metric and then by label. An empty set means any value.
 pub(crate) struct Exported(BTreeMap<String, BTreeMap<String, BTreeSet<String>>>);
 
 impl Exported {
@@ -45,8 +45,9 @@ impl Exported {
         all
     }
 
-    /// Asks the real proxy. Every series exists from the start, so nobody has to log in, and the directories need not be
-    /// there. Only the end of an upstream's certificate takes a handshake, and a member's problem a missing member.
+    /// Scrapes the real proxy. Every series exists from the start, so no login and no directory is needed. There are
+    /// two exceptions: the expiry of an upstream's certificate needs a handshake, and a member's problem needs a
+    /// missing member.
     fn by_the_proxy() -> Self {
         let nobody = Configuration::default().upstream("dc1", &Endpoint::tcp(ports::free_address()), "");
         let secured = nobody.clone().answering_when_down().start();

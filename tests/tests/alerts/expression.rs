@@ -18,7 +18,7 @@ pub(crate) struct Matcher {
     pub(crate) value: String,
 }
 
-/// What an expression names.
+/// The metrics and labels that an expression refers to.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Expression {
     pub(crate) selectors: Vec<Selector>,
@@ -30,8 +30,8 @@ const LISTS: [&str; 6] = ["by", "without", "on", "ignoring", "group_left", "grou
 const OPERATORS: [&str; 6] = ["and", "or", "unless", "bool", "offset", "atan2"];
 
 impl Expression {
-    /// Reads an expression. Every selector must have braces, so that a metric is told from a
-    /// function and can be narrowed.
+    /// Reads an expression. Every selector must have braces, so that a metric can be distinguished from a function and
+    /// can be narrowed.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let mut found = Self::default();
         let mut rest = text.trim_start();
@@ -83,7 +83,7 @@ fn split_name(text: &str) -> (&str, &str) {
     text.split_at(text.find(|c: char| !(is_name(c) || c.is_ascii_digit() || c == ':')).unwrap_or(text.len()))
 }
 
-/// A literal and what follows it. None of ours has an escape.
+/// Splits off a string literal, and returns it with the remaining text. None of our literals contains an escape.
 fn quoted(text: &str) -> Result<(&str, &str), String> {
     let quote = &text[..1];
     text[1..].split_once(quote).ok_or(format!("{text} has no end"))
@@ -126,7 +126,7 @@ fn metrics_matchers_and_labels_are_found() {
 }
 
 #[test]
-fn a_metric_without_braces_and_a_selector_in_the_middle_are_refused() {
+fn a_metric_without_braces_or_with_a_misplaced_selector_placeholder_is_rejected() {
     for wrong in
         ["sum(up)", "up == 0", "rate(a[5m])", r#"a{$selector,b="c"}"#, "a{b}", r#"a{b="c}"#, "sum by pod (a{})"]
     {

@@ -123,7 +123,7 @@ fn names(file: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn the_file_for_hosts_is_derived_from_that_of_the_chart() {
+fn the_alerts_for_hosts_are_derived_from_the_alerts_of_the_chart() {
     let derived = derive(&rules::text("proxy-alerts.yaml"));
     if std::env::var_os("BINDPROXY_REFRESH").is_some() {
         fs::write(FILE, &derived).unwrap();
@@ -132,7 +132,7 @@ fn the_file_for_hosts_is_derived_from_that_of_the_chart() {
 }
 
 #[test]
-fn an_alert_is_omitted_only_by_its_mark() {
+fn an_alert_is_omitted_only_if_it_is_marked_kubernetes_only() {
     let source = rules::text("proxy-alerts.yaml");
     let start = "  - alert: BindProxyCacheFull\n";
     let marked = source.replace(start, &format!("{start}    # kubernetes-only: A reason.\n"));
@@ -142,7 +142,7 @@ fn an_alert_is_omitted_only_by_its_mark() {
 }
 
 #[test]
-fn the_released_names_stay() {
+fn released_alert_names_do_not_change() {
     let released = "Down NoUpstream UpstreamDown UpstreamSick UpstreamCertificateEnds UpstreamDistrusted PoolExhausted \
         Lockouts LockoutNotSafe AccountsUnprotected SourceStopped NameTableFull AuditEventsLost StateFileNotWritten \
         ConfigRefused CertificateEnds Panic";
@@ -153,7 +153,7 @@ fn the_released_names_stay() {
 }
 
 #[test]
-fn they_fire_and_stay_silent_as_the_cases_for_hosts_say() {
+fn the_alerts_for_hosts_fire_and_stay_silent_as_their_cases_say() {
     promtool::require();
     let scratch = Scratch::new("alerts");
     scratch.write("alerts.yaml", fs::read_to_string(FILE).unwrap());

@@ -1,6 +1,6 @@
 //! What the operator exports: metric, its own labels, and their values where they are a closed list.
 
-/// A label and its values; none: any.
+/// A label and its values. An empty list means any value.
 type Label = (&'static str, &'static [&'static str]);
 
 pub(crate) const METRICS: &[(&str, &[Label])] = &[

@@ -18,7 +18,7 @@ pub(crate) struct Rule {
     pub(crate) file: &'static str,
     pub(crate) alert: String,
     pub(crate) severity: String,
-    /// With `$selector`.
+    /// The expression, still containing the placeholder `$selector`.
     pub(crate) expr: String,
     pub(crate) wait: Option<String>,
     pub(crate) annotations: Value,
@@ -60,7 +60,7 @@ pub(crate) fn rules_of(file: &Value) -> Vec<Value> {
     groups.iter().flat_map(|group| group["rules"].as_array().expect("rules").clone()).collect()
 }
 
-/// Writes both files without selector and without annotations: cases then name the labels alone.
+/// Writes both rule files without selector and annotations, so that cases need to specify only the labels.
 pub(crate) fn write_bare(scratch: &Scratch) {
     for file in FILES {
         let mut rules = parse(&text(file).replace("$selector", ""));
@@ -74,12 +74,13 @@ pub(crate) fn write_bare(scratch: &Scratch) {
     }
 }
 
-/// Both files as the chart (no selector: all BindProxies) or the operator (one) fill them in.
+/// Returns both rule files as filled in by the chart (no selector, for all BindProxies) or by the operator (for one
+/// BindProxy).
 pub(crate) fn filled(selector: &str) -> [String; 2] {
     FILES.map(|file| text(file).replace("$selector", selector).replace("$runbookBaseURL", BASE))
 }
 
-/// Writes them so.
+/// Writes both rule files with this selector filled in.
 pub(crate) fn write_filled(scratch: &Scratch, selector: &str) {
     for (file, text) in FILES.into_iter().zip(filled(selector)) {
         scratch.write(file, text);
@@ -87,7 +88,7 @@ pub(crate) fn write_filled(scratch: &Scratch, selector: &str) {
 }
 
 #[test]
-fn they_are_valid_however_the_placeholders_are_filled_in() {
+fn rules_are_valid_however_the_placeholders_are_filled_in() {
     promtool::require();
     for selector in ["", r#"namespace="mail",bindproxy="corp""#, r#"namespace="bindproxy-system""#] {
         let scratch = Scratch::new("alerts");
@@ -102,7 +103,7 @@ fn they_are_valid_however_the_placeholders_are_filled_in() {
 }
 
 #[test]
-fn each_says_how_bad_it_is_what_to_do_first_and_where_to_read_on() {
+fn each_rule_has_a_severity_a_first_step_and_a_runbook_link() {
     for Rule { file: _, alert, severity, expr: _, wait, annotations } in all() {
         assert!(alert.starts_with("BindProxy"), "{alert}");
         assert!(SEVERITIES.contains(&severity.as_str()), "{alert}: severity {severity:?}");
@@ -118,7 +119,7 @@ fn each_says_how_bad_it_is_what_to_do_first_and_where_to_read_on() {
 }
 
 #[test]
-fn they_ask_only_for_what_is_exported_and_every_selector_can_be_narrowed() {
+fn rules_use_only_exported_metrics_and_every_selector_can_be_narrowed() {
     let exported = Exported::by_everybody();
     for Rule { file, alert, expr, .. } in all() {
         let expression = Expression::parse(&expr).unwrap_or_else(|error| panic!("{alert}: {error}"));
@@ -134,7 +135,7 @@ fn they_ask_only_for_what_is_exported_and_every_selector_can_be_narrowed() {
 }
 
 #[test]
-fn those_of_the_proxy_ask_nothing_of_the_operator_and_the_reverse() {
+fn only_the_operator_rules_use_operator_metrics_and_all_of_them_do() {
     for Rule { file, alert, expr, .. } in all() {
         let of_operator = expr.contains("bindproxy_operator_");
         assert_eq!(of_operator, file == "operator-alerts.yaml", "{alert} is in {file}");

@@ -11,7 +11,7 @@ use crate::exported::Exported;
 use crate::expression::Expression;
 use crate::{promtool, rules, without_kubernetes};
 
-/// Where the files of this repository are read.
+/// The URL prefix under which the files of this repository are published.
 const SOURCES: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/");
 const SECTIONS: [&str; 4] = ["## Impact", "## Diagnosis", "## Mitigation", "## When to ignore"];
 
@@ -43,7 +43,8 @@ fn pages_for_hosts() -> Vec<(String, String)> {
     pages
 }
 
-/// By alert, the severities that it has. One that only hosts have goes by the name of its page, and has none.
+/// Returns the severities of each alert. An alert that exists only for hosts is listed under the name of its page,
+/// without severities.
 fn alerts() -> BTreeMap<String, BTreeSet<String>> {
     let mut alerts = BTreeMap::<String, BTreeSet<String>>::new();
     for rule in rules::all() {
@@ -130,7 +131,7 @@ fn prometheus_parses_every_query() {
 }
 
 #[test]
-fn queries_ask_only_for_what_is_exported() {
+fn queries_use_only_exported_metrics() {
     let exported = Exported::by_everybody();
     let without_braces = Regex::new(r"\b((?:bindproxy|kube|process)_\w+)([^\w{])").expect("a pattern");
     for (name, query) in queries() {
@@ -155,7 +156,7 @@ fn each_page_names_the_metric_of_its_alert_and_labels_that_it_has() {
 }
 
 #[test]
-fn links_between_pages_lead_somewhere() {
+fn links_between_pages_are_not_broken() {
     let pages = pages();
     for (name, text) in &pages {
         for link in text.split("](").skip(1) {

@@ -15,7 +15,7 @@ use crate::{promtool, rules};
 
 const SOON: Duration = Duration::from_secs(30);
 
-/// A proxy whose directories are not there.
+/// A proxy whose directory servers are unreachable.
 fn proxy() -> Proxy {
     let configuration = Configuration::default()
         .upstream("dc1", &Endpoint::tcp(ports::free_address()), "")
@@ -28,7 +28,7 @@ fn address(proxy: &Proxy) -> SocketAddr {
     proxy.admin_url().trim_start_matches("http://").parse().expect("an address")
 }
 
-/// Two pods of `mail/corp` which are both this proxy, one that has ended, and one of somebody else.
+/// Two pods of `mail/corp` that both point to this proxy, one terminated pod, and one unrelated pod.
 fn pods(proxy: &Proxy) -> Value {
     let ours = json!({"app.kubernetes.io/name": "bindproxy", "app.kubernetes.io/instance": "corp"});
     let others = json!({"app.kubernetes.io/name": "slapd", "app.kubernetes.io/instance": "corp"});
@@ -52,7 +52,7 @@ fn the_proxy_gets_its_labels_its_alerts_fire_and_every_query_of_the_dashboard_ca
     wait::until_true("the directories are down", SOON, || proxy.metric("bindproxy_upstream_up", &[]) == 0.0);
     prometheus.set_pods(&pods(&proxy));
 
-    // Its directories are not there; every other cause of an alert is absent.
+    // The proxy's directory servers are unreachable, and there is no other cause for an alert.
     let firing =
         || -> BTreeSet<String> { prometheus.firing().into_iter().map(|labels| labels["alertname"].clone()).collect() };
     let wanted = ["BindProxyAllUpstreamsDown", "BindProxyUpstreamDown", "BindProxyOperatorDown"];
@@ -69,7 +69,7 @@ fn the_proxy_gets_its_labels_its_alerts_fire_and_every_query_of_the_dashboard_ca
     let all_down = prometheus.firing().into_iter().find(|labels| labels["alertname"] == wanted[0]).expect("it fires");
     assert_eq!((all_down["namespace"].as_str(), all_down["bindproxy"].as_str()), ("mail", "corp"));
 
-    // promtool sees that an expression is written right; whether its sides can be matched only the series tell.
+    // promtool checks only the syntax of an expression. Whether its operands can be matched depends on the real series.
     wait::until_true("every rule was evaluated", SOON, || prometheus.rule_errors().is_some());
     assert_eq!(prometheus.rule_errors(), Some([].into()));
     wait::until_true("two samples, which a rate needs", SOON, || {
@@ -85,7 +85,7 @@ fn the_proxy_gets_its_labels_its_alerts_fire_and_every_query_of_the_dashboard_ca
 }
 
 #[test]
-fn the_configuration_is_one_that_prometheus_takes_with_all_alerts() {
+fn prometheus_accepts_the_scrape_configuration_with_all_alerts() {
     promtool::require();
     let scratch = bindproxy_tests::scratch::Scratch::new("alerts");
     rules::write_filled(&scratch, "");

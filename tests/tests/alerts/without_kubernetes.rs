@@ -78,7 +78,7 @@ scrape_configs: [{{job_name: bindproxy, static_configs: [{{targets: ['{}', '{}']
 }
 
 #[test]
-fn a_state_file_that_cannot_be_written_is_reported_until_it_can() {
+fn an_unwritable_state_file_is_reported_until_it_can_be_written_again() {
     let slapd = Slapd::shared();
     let files = Scratch::new("state");
     let (key, state) = (files.write("key", new_hash_key()), files.join("failures"));

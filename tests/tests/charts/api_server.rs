@@ -1,6 +1,6 @@
-//! What only an API server can say: it takes every object, and the injection policy does to pods what it should.
+//! Checks that need a real API server: it accepts every object, and the injection policy modifies pods correctly.
 //!
-//! The server is that of `KUBECONFIG`. Nothing is left there, and pods are only tried (`--dry-run=server`).
+//! The tests use the server of `KUBECONFIG`. They leave nothing behind, and create pods only with `--dry-run=server`.
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ use crate::workload::notes;
 /// Time in which the API server must have taken notice of a new policy, kind or namespace.
 pub(crate) const NOTICE: Duration = Duration::from_secs(60);
 
-/// A server and what this test made there.
+/// An API server, and the objects that this test has created on it.
 pub(crate) struct Server {
     pub(crate) made: Vec<(&'static str, String)>,
 }
@@ -34,12 +34,12 @@ impl Server {
             server.kubectl(&["apply", "--server-side", "-f", "-"], &crds).unwrap();
         }
         let established = ["wait", "crd/bindproxies.bindproxy.io", "--for=condition=Established", "--timeout=60s"];
-        // Of a definition that was made in this moment kubectl complains that it has no conditions at all.
+        // For a CRD that was just created, kubectl reports an error because the CRD has no conditions yet.
         bindproxy_tests::wait::until_true("the definition", NOTICE, || server.kubectl(&established, "").is_ok());
         server
     }
 
-    /// What kubectl prints, or what it complains about.
+    /// Runs kubectl, and returns its output or its error message.
     pub(crate) fn kubectl(&self, arguments: &[&str], input: &str) -> Result<String, String> {
         let kubectl: PathBuf = program("KUBECTL", "kubectl");
         let mut child = Command::new(kubectl)
@@ -64,7 +64,8 @@ impl Server {
         name
     }
 
-    /// What would become of `pod` in `namespace`. A namespace's default account appears a moment after it.
+    /// Returns `pod` as the API server would admit it in `namespace`. A namespace's default service account appears a
+    /// moment after the namespace.
     pub(crate) fn admitted(&self, namespace: &str, pod: &Value) -> Result<Value, String> {
         let started = Stopwatch::start();
         loop {
@@ -107,9 +108,9 @@ impl Drop for Server {
 
 #[test]
 #[cfg_attr(lacks = "cluster", ignore = "needs a cluster")]
-fn the_api_server_takes_every_object() {
+fn the_api_server_accepts_every_object() {
     let mut server = Server::new();
-    // Objects go to namespaces of this test; kinds of others may be missing in this cluster.
+    // Objects go to this test's namespaces. Third-party kinds may be missing in this cluster.
     let namespace = server.namespace("charts", &["pod-security.kubernetes.io/enforce=restricted"]);
     let (_, mut example) = notes();
     example["metadata"]["namespace"] = json!(namespace);
@@ -132,7 +133,7 @@ fn the_api_server_takes_every_object() {
         let said = server.kubectl(&apply, &list.to_string()).unwrap_or_else(|error| panic!("{values:?}: {error}"));
         assert_eq!(said.lines().count(), taken.len(), "{values:?}: {said}");
 
-        // Pod Security looks at pods; of a Deployment it only warns.
+        // Pod Security enforces its rules only on pods. For a Deployment, it only warns.
         let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "operator"}});
         pod["spec"] = only(&taken, "Deployment")["spec"]["template"]["spec"].clone();
         pod["spec"]["serviceAccountName"] = json!("default");
@@ -192,7 +193,7 @@ pub(crate) fn injecting(server: &mut Server, name: &str) -> String {
 
 #[test]
 #[cfg_attr(lacks = "injection", ignore = "needs a cluster that can inject sidecars")]
-fn the_policy_injects_once_and_only_where_both_labels_are() {
+fn the_policy_injects_once_and_only_if_the_namespace_and_the_pod_are_labeled() {
     let mut server = Server::new();
     let enabled = injecting(&mut server, "inject");
     let labelled = server.namespace("inject", &[&enabled, "pod-security.kubernetes.io/enforce=restricted"]);
@@ -222,14 +223,14 @@ fn the_policy_injects_once_and_only_where_both_labels_are() {
     let ids = ["runAsUser", "runAsGroup"].map(|id| &pod["spec"]["initContainers"][0]["securityContext"][id]);
     assert_eq!(ids, [65532, 65532], "the sidecar of a pod that runs as root");
 
-    // The other namespace, the other pod.
+    // Nothing is injected if the namespace or the pod lacks its label.
     let pod = server.admitted(&other, &application(json!({}))).unwrap();
     assert_eq!(pod["spec"]["initContainers"], Value::Null);
     let mut silent = application(json!({}));
     silent["metadata"]["labels"] = json!({"bindproxy.io/inject": "false"});
     assert_eq!(server.admitted(&labelled, &silent).unwrap()["spec"]["initContainers"], Value::Null);
 
-    // What the pod has stays, and the sidecar comes before it.
+    // The pod keeps its existing content, and the sidecar is inserted before it.
     let mut full = application(json!({
         "initContainers": [plain("first"), plain("second")],
         "volumes": [{"name": "data", "emptyDir": {}}],
@@ -240,7 +241,7 @@ fn the_policy_injects_once_and_only_where_both_labels_are() {
     assert_eq!(names(&pod["spec"]["volumes"]), ["data", "bindproxy-config"]);
     assert_eq!(pod["spec"]["volumes"][1]["configMap"]["name"], "ldap-of-mail");
 
-    // Injected before, as a pod that is created again from its own YAML: nothing changes.
+    // A pod that already has the sidecar, as when it is recreated from its own YAML, is not changed.
     let mut again =
         application(json!({"initContainers": pod["spec"]["initContainers"], "volumes": pod["spec"]["volumes"]}));
     again["metadata"]["annotations"] = json!({"bindproxy.io/config": "another"});
@@ -249,7 +250,7 @@ fn the_policy_injects_once_and_only_where_both_labels_are() {
     assert_eq!(pod["spec"]["volumes"][1]["configMap"]["name"], "ldap-of-mail");
     let pod = server.admitted(&labelled, &application(json!({"containers": [plain("bindproxy")]}))).unwrap();
     assert_eq!(pod["spec"]["initContainers"], Value::Null);
-    // A volume of the same name is the pod's own choice of configuration.
+    // If the pod has its own volume of the same name, that volume provides the configuration.
     let own = json!({"volumes": [{"name": "bindproxy-config", "secret": {"secretName": "own"}}]});
     let pod = server.admitted(&labelled, &application(own)).unwrap();
     assert_eq!(names(&pod["spec"]["initContainers"]), ["bindproxy"]);
@@ -259,7 +260,7 @@ fn the_policy_injects_once_and_only_where_both_labels_are() {
     );
 }
 
-/// Rights that are asked for with the operator's account: verb, resource, whether it should have them.
+/// The permissions to check for the operator's service account: verb, resource, and whether it should be allowed.
 const RIGHTS: [(&str, &str, bool); 29] = [
     ("list", "bindproxies.bindproxy.io", true),
     ("watch", "bindproxies.bindproxy.io", true),

@@ -1,7 +1,6 @@
-//! The chart of the definition and that of the operator as two releases: each object has one owner, and BindProxies outlive
-//! both.
+//! The CRD chart and the operator chart as two Helm releases: each object has one owner, and BindProxies outlive both.
 //!
-//! The charts are copies with an API group of their own, so that the other tests keep theirs.
+//! The charts are copies with their own API group, so that the CRD of the other tests is not affected.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +15,7 @@ use crate::helm::{Chart, Helm, path};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Both charts with a definition of their own group.
+/// Copies of both charts, with a CRD in their own API group.
 struct Charts {
     folder: tempfile::TempDir,
     group: String,
@@ -53,7 +52,7 @@ impl Charts {
     }
 }
 
-/// The release that has the definition, and the chart that wrote it last.
+/// Returns the release that owns the CRD, and the chart that wrote it last.
 fn owner(server: &Server, definition: &str) -> (String, String) {
     let definition: Value =
         serde_json::from_str(&server.kubectl(&["get", "crd", definition, "-o", "json"], "").unwrap()).unwrap();
@@ -68,7 +67,7 @@ fn has(release: &str, chart: Chart) -> (String, String) {
 
 #[test]
 #[cfg_attr(lacks = "cluster", ignore = "needs a cluster")]
-fn the_definition_may_be_installed_first_and_stays_with_its_release() {
+fn the_crd_can_be_installed_first_and_stays_owned_by_its_release() {
     for helm in Helm::ALL {
         let mut server = Server::new();
         let name = format!("helm-{helm:?}").to_lowercase();
@@ -83,7 +82,7 @@ fn the_definition_may_be_installed_first_and_stays_with_its_release() {
             arguments.extend(values);
             helm.on_cluster(&arguments).unwrap_or_else(|error| panic!("{helm:?} {action} {release}: {error}"))
         };
-        // No operator is needed to see who has what.
+        // No running operator is needed to see which release owns which object.
         let idle = ["--set", "operator.replicas=0,rbac.create=false"];
 
         run("install", "definition", Some(Chart::Crds), &[]);
@@ -109,12 +108,13 @@ fn the_definition_may_be_installed_first_and_stays_with_its_release() {
         run("uninstall", "definition", None, &[]);
         assert_eq!(bind_proxy(), before);
 
-        // Its release is gone; the notes say how another one gets it.
+        // The CRD's release is gone. The notes say how another release can adopt it.
         let command =
             notes.lines().find(|line| line.starts_with("kubectl annotate crd")).expect("a command in the notes");
         let words: Vec<&str> = command.split_whitespace().skip(1).collect();
         server.kubectl(&words, "").unwrap();
-        // Helm would delete what the upgrade leaves out, had the chart taken its own release for another one.
+        // If the chart mistook its own release for another one, the upgrade would omit the CRD, and Helm would delete
+        // it.
         let unprotected = [&idle[..], &["--set", "crds.keep=false"]].concat();
         for action in ["install", "upgrade"] {
             run(action, "operator", Some(Chart::Operator), &unprotected);

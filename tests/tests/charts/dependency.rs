@@ -56,7 +56,7 @@ fn names_and_labels_are_valid_and_a_bind_proxy_may_have_relays_only() {
 }
 
 #[test]
-fn a_condition_leaves_a_chart_out() {
+fn a_dependency_condition_disables_a_chart() {
     let objects = as_dependencies(Helm::Four, &json!({"ldapProxy": {"enabled": false}}));
     assert_eq!(objects.iter().map(|object| &object["kind"]).collect::<Vec<_>>(), ["CustomResourceDefinition"]);
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::helm::{Chart, Helm, objects, only, path};
 
-/// These go to Kubernetes as they are, and null removes their defaults.
+/// These values are passed to Kubernetes unchanged, and null removes their defaults.
 const PASSED_ON: [&str; 5] = ["podSecurityContext", "securityContext", "resources", "nodeSelector", "updateStrategy"];
 
 fn read(chart: Chart, file: &str) -> Value {

@@ -1,4 +1,4 @@
-//! Files that are made from others and committed.
+//! Generated files that are committed to the repository.
 
 use std::path::Path;
 

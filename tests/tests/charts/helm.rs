@@ -5,10 +5,10 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
-/// What a chart may ask of the cluster and a rendering without one cannot know.
+/// APIs that a chart may look for in the cluster, and that Helm cannot discover when it renders without a cluster.
 const APIS: [&str; 2] = ["bindproxy.io/v1alpha1/BindProxy", "admissionregistration.k8s.io/v1/MutatingAdmissionPolicy"];
 
-/// The Kubernetes that is rendered for.
+/// The Kubernetes version that the charts are rendered for.
 const KUBERNETES: &str = "1.36.2";
 
 /// The release in every rendering.
@@ -72,13 +72,13 @@ impl Helm {
             .unwrap_or_else(|error| panic!("{}: {error}", program.display()))
     }
 
-    /// Runs Helm on the cluster of `KUBECONFIG`: what it prints, or what it complains about.
+    /// Runs Helm on the cluster of `KUBECONFIG`, and returns its output or its error message.
     pub(crate) fn on_cluster(self, arguments: &[&str]) -> Result<String, String> {
         let output = Command::new(self.program()).args(arguments).env_remove("HELM_NAMESPACE").output();
         answer(&output.unwrap_or_else(|error| panic!("{self:?}: {error}")))
     }
 
-    /// The manifests of `chart` with the arguments (`-f FILE`, `--set NAME=VALUE`), or what Helm complains about.
+    /// The manifests of `chart` with the arguments (`-f FILE`, `--set NAME=VALUE`), or Helm's error message.
     pub(crate) fn template(self, chart: Chart, arguments: &[&str]) -> Result<String, String> {
         let folder = chart.folder();
         let mut all = vec!["template", RELEASE, path(&folder), "--namespace", NAMESPACE, "--kube-version", KUBERNETES];
@@ -107,7 +107,7 @@ pub(crate) fn answer(output: &Output) -> Result<String, String> {
     }
 }
 
-/// The program of an environment variable, else the one that the cluster's scripts built.
+/// Returns the program that an environment variable names, or else the one that the cluster scripts built.
 pub(crate) fn program(variable: &str, name: &str) -> PathBuf {
     if let Some(program) = std::env::var_os(variable) {
         return program.into();
@@ -148,7 +148,7 @@ pub(crate) fn objects(manifests: &str) -> Vec<Value> {
         .collect()
 }
 
-/// The documents of a rendering as text. The Helms put different amounts of white space between them.
+/// The documents of a rendering as text. The two Helm versions put different amounts of white space between them.
 pub(crate) fn documents(manifests: &str) -> Vec<String> {
     let mut documents = vec![String::new()];
     for line in manifests.lines() {

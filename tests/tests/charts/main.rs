@@ -1,7 +1,9 @@
-//! The Helm charts: what they render with either Helm, what they refuse, and which rights they give.
+//! The Helm charts: what they render with either Helm version, which values they reject, and which permissions they
+//! grant.
 //!
-//! Only `api_server`, `definition_owner` and `openshift` need a cluster; the others need the two Helms, which `make test-charts` builds.
-//! Generated files (snapshots, tables of values) are compared; [`helm::REFRESH`] writes them anew.
+//! Only `api_server`, `definition_owner` and `openshift` need a cluster; the others need both Helm versions, which
+//! `make test-charts` builds. Generated files (snapshots, tables of values) are compared; [`helm::REFRESH`] writes them
+//! anew.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 

@@ -1,4 +1,5 @@
-//! Alerts, dashboard and monitors: rendered where the cluster has the kinds, with nothing of the files' own placeholders left.
+//! Alerts, dashboard, and monitors are rendered if the cluster has their kinds, and no placeholder from the source
+//! files remains.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -25,7 +26,7 @@ fn rules(objects: &[Value]) -> Vec<Value> {
 }
 
 #[test]
-fn the_rule_has_every_alert_of_the_files() {
+fn the_prometheus_rule_has_every_alert_of_the_rule_files() {
     let on = ["prometheusRule.enabled=true", "prometheusRule.renderMode=alwaysRender"];
     let all = rules(&rendered(&on).unwrap());
     let mut wanted = BTreeSet::new();
@@ -64,7 +65,7 @@ fn the_rendered_dashboard_equals_the_committed_file() {
 }
 
 #[test]
-fn a_missing_kind_is_skipped_or_fails_by_choice() {
+fn render_mode_decides_whether_a_missing_kind_is_skipped_rendered_or_an_error() {
     for (value, kind) in [
         ("metrics.podMonitor", "PodMonitor"),
         ("metrics.serviceMonitor", "ServiceMonitor"),

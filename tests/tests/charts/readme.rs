@@ -74,7 +74,7 @@ fn every_value_is_in_the_readme() {
     }
 }
 
-/// The names of all values that a schema knows, as far as it names them.
+/// Collects the names of all values that a schema lists explicitly.
 fn names(schema: &Value, definitions: &Value, prefix: &str, into: &mut Vec<String>) {
     for (key, property) in schema["properties"].as_object().into_iter().flatten() {
         let name = if prefix.is_empty() { key.clone() } else { format!("{prefix}.{key}") };
@@ -99,7 +99,8 @@ fn every_value_of_the_schema_is_described_and_every_map_is_closed() {
         let schema: Value = serde_json::from_str(&text).unwrap();
         let mut known = Vec::new();
         names(&schema, &schema["definitions"], "", &mut known);
-        // Helm itself brings `global`, and a parent chart `enabled`: a default for it would override the parent's tags.
+        // Helm itself adds `global`, and a parent chart adds `enabled`, for which a default would override the parent's
+        // tags.
         for name in known.iter().filter(|name| !["global", "enabled"].contains(&name.as_str())) {
             let described = rows.iter().any(|row| name == &row.name || name.starts_with(&format!("{}.", row.name)));
             assert!(described, "{name} is in the schema of {}, but not in values.yaml", chart.name());

@@ -2,7 +2,7 @@
 
 use crate::helm::{Chart, Helm};
 
-/// What Helm says about the operator's chart with `--set` of each of `sets`.
+/// Returns Helm's error for the operator's chart, with `--set` for each of `sets`.
 fn refusal(helm: Helm, sets: &[&str]) -> String {
     let arguments: Vec<&str> = sets.iter().flat_map(|set| ["--set", *set]).collect();
     match helm.template(Chart::Operator, &arguments) {
@@ -22,7 +22,7 @@ fn refused(sets: &[&str], said: &[&str]) {
 }
 
 #[test]
-fn a_mistyped_value_is_refused_by_its_name() {
+fn a_mistyped_value_is_rejected_and_named_in_the_error() {
     refused(&["watchNamespace=mail"], &["'watchNamespace' not allowed"]);
     refused(&["proxyImage.tagg=1.0"], &["/proxyImage", "'tagg' not allowed"]);
     refused(&["operator.leaderElection.enable=true"], &["/operator/leaderElection", "'enable' not allowed"]);
@@ -63,7 +63,7 @@ fn contradictory_values_are_refused() {
 }
 
 #[test]
-fn what_the_cluster_does_not_support_is_refused() {
+fn features_that_the_cluster_does_not_support_are_rejected() {
     let cases: [(&str, &[&str]); 3] = [
         (
             "sidecarInjection.enabled=true",

@@ -1,4 +1,4 @@
-//! Who may do what: the operator's rights, with and without `watchNamespaces`.
+//! The operator's RBAC permissions, with and without `watchNamespaces`.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ fn texts(value: &Value) -> Vec<&str> {
     value.as_array().into_iter().flatten().map(|text| text.as_str().unwrap()).collect()
 }
 
-/// The rules as `group/resource verb`, without the roles of people, which aggregation marks.
+/// Returns the rules as `group/resource verb`, except the roles for users, which are marked for aggregation.
 fn rights(objects: &[Value], kind: &str) -> BTreeSet<String> {
     of_kind(objects, kind)
         .into_iter()
@@ -41,7 +41,7 @@ fn secrets_are_created_and_never_read() {
         let secrets: Vec<&String> = all.iter().filter(|right| right.contains("secrets")).collect();
         assert_eq!(secrets, ["/secrets create"]);
         assert!(all.iter().all(|right| !right.contains('*')), "a wildcard: {all:?}");
-        // What would let the operator give itself more than it has.
+        // These would let the operator escalate its own privileges.
         for word in ["rbac.authorization.k8s.io", "escalate", "bind", "impersonate", "serviceaccounts/token", "exec"] {
             assert!(all.iter().all(|right| !right.split([' ', '/']).any(|part| part == word)), "{word}: {all:?}");
         }
@@ -50,12 +50,13 @@ fn secrets_are_created_and_never_read() {
 }
 
 #[test]
-fn with_namespaces_nothing_is_cluster_wide() {
+fn with_watch_namespaces_no_permission_is_cluster_wide() {
     let objects = rendered(&["watchNamespaces={mail,wiki}"]);
     for kind in ["ClusterRole", "ClusterRoleBinding"] {
         assert_eq!(of_kind(&objects, kind), Vec::<&Value>::new());
     }
-    // Exactly the cluster-wide rights, in exactly these namespaces, beside the Lease at home.
+    // The same permissions as the cluster-wide ones, in exactly these namespaces, plus the Lease in the operator's own
+    // namespace.
     let cluster_wide = rights(&rendered(&[]), "ClusterRole");
     for namespace in ["mail", "wiki"] {
         let here: Vec<Value> =
@@ -71,9 +72,9 @@ fn with_namespaces_nothing_is_cluster_wide() {
 }
 
 #[test]
-fn switches_take_rights_away() {
+fn disabling_an_rbac_value_removes_its_permissions() {
     let all = rights(&rendered(&[]), "ClusterRole");
-    // No role can express the last one: the operator refuses by itself.
+    // RBAC cannot express the last value, so the operator enforces it itself.
     for (value, groups) in [
         ("monitoring", &["monitoring.coreos.com"][..]),
         ("certManager", &["cert-manager.io"]),
@@ -95,7 +96,7 @@ fn switches_take_rights_away() {
 }
 
 #[test]
-fn every_rule_has_a_reason() {
+fn every_rbac_rule_states_its_reason() {
     for values in value_files() {
         let manifests = Helm::Four.template(Chart::Operator, &["-f", crate::helm::path(&values)]).unwrap();
         let lines: Vec<&str> = manifests.lines().collect();

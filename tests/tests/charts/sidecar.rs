@@ -22,7 +22,7 @@ fn container(objects: &[Value]) -> Value {
     serde_json::from_str(&literal).unwrap_or_else(|error| panic!("{error} in {literal}"))
 }
 
-/// Everything of `part` is in `whole`.
+/// Asserts that everything in `part` is also in `whole`.
 fn assert_within(part: &Value, whole: &Value, at: &str) {
     match (part, whole) {
         (Value::Object(part), Value::Object(whole)) => {

@@ -1,13 +1,13 @@
-//! What the charts render, word for word, with both Helms.
+//! What the charts render, word for word, with both Helm versions.
 
 use std::path::PathBuf;
 
 use crate::generated::compare;
 use crate::helm::{Chart, Helm, answer, documents, path, root, value_files};
 
-/// Where a long document that is made from another committed file is cut, by its kind.
+/// Truncates a long document that is generated from another committed file, at a place that depends on its kind.
 ///
-/// Its own file says the rest, and other tests look at what the template does with it.
+/// The source file contains the rest, and other tests check what the template does with it.
 fn cut(document: &str) -> String {
     let at = if document.contains("\nkind: CustomResourceDefinition\n") || document.contains("\nkind: PrometheusRule\n")
     {
@@ -23,7 +23,7 @@ fn cut(document: &str) -> String {
     }
 }
 
-/// A rendering as it is committed. Both Helms must agree on it.
+/// A rendering as it is committed. Both Helm versions must agree on it.
 fn snapshot(chart: Chart, arguments: &[&str]) -> String {
     let [four, three] = Helm::ALL.map(|helm| {
         let manifests = helm.template(chart, arguments).unwrap_or_else(|error| panic!("{helm:?}: {error}"));
@@ -41,7 +41,7 @@ fn snapshot_file(name: &str) -> PathBuf {
 }
 
 #[test]
-fn the_renderings_are_those_committed() {
+fn the_rendered_charts_match_the_committed_snapshots() {
     let mut wanted = vec![snapshot_file("crds")];
     compare(&snapshot_file("crds"), &snapshot(Chart::Crds, &[]));
     for values in value_files() {
@@ -57,7 +57,7 @@ fn the_renderings_are_those_committed() {
 }
 
 #[test]
-fn helm_has_nothing_to_complain_about() {
+fn the_charts_pass_helm_lint() {
     for helm in Helm::ALL {
         let crds = Chart::Crds.folder();
         answer(&helm.run(&["lint", "--strict", path(&crds)])).unwrap_or_else(|error| panic!("{helm:?}: {error}"));
@@ -70,7 +70,7 @@ fn helm_has_nothing_to_complain_about() {
 }
 
 #[test]
-fn a_package_renders_as_its_folder_does() {
+fn a_packaged_chart_renders_the_same_as_its_folder() {
     let scratch = tempfile::tempdir().unwrap();
     for chart in Chart::ALL {
         let folder = chart.folder();

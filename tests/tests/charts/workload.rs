@@ -58,7 +58,7 @@ fn arguments_follow_the_values() {
     assert_eq!(only(&objects, "Role")["rules"][1]["resourceNames"], json!(["other"]));
 }
 
-/// The restricted profile of Pod Security, and what goes beyond it: no writable root, no token that nobody needs.
+/// Asserts the restricted profile of Pod Security, and in addition a read-only root file system and no unneeded token.
 #[track_caller]
 fn restricted(pod: &Value) {
     let of = |container: &Value, name: &str| match &container["securityContext"][name] {
@@ -96,7 +96,7 @@ fn every_pod_is_restricted() {
 }
 
 #[test]
-fn selectors_hold_whatever_the_labels_are() {
+fn selectors_match_the_pods_even_with_custom_common_labels() {
     let labels = r"commonLabels.app\.kubernetes\.io/name=mine";
     let objects = set(&[labels, "networkPolicy.enabled=true", "podDisruptionBudget.enabled=true"]);
     let deployment = only(&objects, "Deployment");
@@ -119,7 +119,7 @@ fn selectors_hold_whatever_the_labels_are() {
 }
 
 #[test]
-fn the_keep_policy_is_a_value() {
+fn crds_keep_controls_the_resource_policy_annotation() {
     for chart in Chart::ALL {
         let crd = |arguments: &[&str]| {
             let objects = objects(&Helm::Four.template(chart, arguments).unwrap());
@@ -137,7 +137,7 @@ fn the_keep_policy_is_a_value() {
 }
 
 #[test]
-fn helm_test_asks_every_proxy_whose_certificate_it_can_verify() {
+fn helm_test_checks_every_proxy_whose_certificate_it_can_verify() {
     let everything = value_files().into_iter().find(|file| file.ends_with("everything.yaml")).unwrap();
     let objects = rendered(&["-f", path(&everything)]);
     let pods = of_kind(&objects, "Pod");
@@ -174,9 +174,10 @@ fn helm_test_leaves_out_only_the_listeners_that_need_a_proxy_header() {
     }
 }
 
-/// What Helm says after an install for the namespace `mail`, and the object that it proposes to apply.
+/// Returns the notes that Helm prints after an install for the namespace `mail`, and the object that they suggest
+/// applying.
 pub(crate) fn notes() -> (String, Value) {
-    // Helm 3 asks a cluster even for a dry run at the client.
+    // Helm 3 contacts a cluster even for a client-side dry run.
     let folder = Chart::Operator.folder();
     let mut arguments = vec!["install", RELEASE, path(&folder), "--namespace", NAMESPACE, "--dry-run=client"];
     arguments.extend(["--set", "watchNamespaces={mail}"]);
@@ -203,7 +204,7 @@ fn the_notes_name_the_next_three_commands() {
 }
 
 #[test]
-fn the_notes_teach_account_state_tracking_and_sidecars_from_a_bind_proxy() {
+fn the_notes_explain_account_state_tracking_and_sidecars_from_a_bind_proxy() {
     let (notes, example) = notes();
     let secret = example["spec"]["directory"]["credentialsSecretRef"]["name"].as_str().unwrap();
     for part in

@@ -1,4 +1,4 @@
-//! sssd searches anonymously before it binds, and the rootDSE of the primary outlives its database.
+//! sssd searches anonymously before it binds, and the primary still serves its rootDSE after its database has failed.
 
 use std::io;
 use std::sync::Arc;
@@ -65,7 +65,7 @@ fn assert_reaches(standby: &Slapd, proxy: &Proxy) {
 }
 
 #[test]
-fn it_reaches_a_standby_from_ldif_when_the_database_of_the_primary_hangs() {
+fn sssd_reaches_a_standby_loaded_from_ldif_when_the_primary_database_hangs() {
     let ([primary, standby], database) = (servers(), Arc::new(HangingDatabase::default()));
     let front = Front::before(primary.endpoint(), database.clone());
     let proxy = proxy(&front.endpoint(), &standby);
@@ -74,7 +74,7 @@ fn it_reaches_a_standby_from_ldif_when_the_database_of_the_primary_hangs() {
 }
 
 #[test]
-fn it_reaches_a_standby_from_ldif_when_the_database_of_the_primary_is_gone() {
+fn sssd_reaches_a_standby_loaded_from_ldif_when_the_primary_database_is_gone() {
     let [mut primary, standby] = servers();
     let proxy = proxy(&primary.endpoint(), &standby);
     primary.lose_link("");

@@ -1,5 +1,4 @@
-//! A mail server whose users log in with auth binds: one long connection, every user after the
-//! other on it.
+//! A mail server whose users log in with auth binds, one after the other on a single long-lived connection.
 
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -88,7 +87,7 @@ impl Dovecot {
         output
     }
 
-    /// Whether a login succeeds, by the server's own word.
+    /// Returns whether the server reports that a login succeeds.
     fn login(&self, user: &str, password: &str) -> bool {
         let output = self.try_login(user, password);
         let (succeeded, failed) = (output.contains("auth succeeded"), output.contains("auth failed"));
@@ -101,7 +100,7 @@ impl Dovecot {
         self.attempts(&attempts)
     }
 
-    /// Sends attempts in the protocol of its login processes, all at once, and tells which succeeded.
+    /// Sends all attempts at once in the protocol of Dovecot's login processes, and returns which succeeded.
     pub(crate) fn attempts(&self, attempts: &[Attempt]) -> Vec<bool> {
         let mut socket = UnixStream::connect(self.scratch.join("run/auth-client")).expect("its auth socket");
         socket.set_read_timeout(Some(PATIENCE)).expect("a time limit");
@@ -131,7 +130,7 @@ pub(crate) fn require_packages() {
 }
 
 #[test]
-fn a_spray_at_the_mail_server_locks_nobody_and_does_not_reach_the_accounts_without_a_login() {
+fn a_spray_locks_no_account_and_does_not_reach_accounts_that_never_logged_in() {
     require_packages();
     let site = Site::start(Settings::default());
     site.slapd.add_user("dovecot", SERVICE_PASSWORD);

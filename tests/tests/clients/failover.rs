@@ -1,5 +1,5 @@
-//! Real programs at their default timeouts, while the primary fails beside a healthy standby. Each has the addresses of
-//! two proxies, and a twin that has those of both servers.
+//! Real programs at their default timeouts, while the primary fails beside a healthy standby. Each program has the
+//! addresses of two proxies. A second instance, its twin, has the addresses of both servers instead.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -24,11 +24,11 @@ use crate::sssd::{self, Sssd};
 
 const USER: &str = "unixuser";
 const RIGHT: &str = "right";
-/// One login begins in each of so many seconds after the fault.
+/// One login begins every second after the fault, for this many seconds.
 const LOGINS: u32 = 45;
 /// A person does not wait longer for a login, so a slower one is lost too.
 const PERSON_WAITS: Duration = Duration::from_secs(15);
-/// The manual promises that every client is served again within so many seconds.
+/// The manual promises that every client is served again within this many seconds.
 const PROMISE: usize = 30;
 
 #[derive(Clone, Copy, Debug)]
@@ -96,7 +96,7 @@ impl Program {
 
 struct Site {
     servers: [Slapd; 2],
-    /// They play the network in front of the servers.
+    /// Forwarders that simulate the network in front of the servers.
     forwarders: [Forwarder; 2],
     proxies: [Proxy; 2],
     files: Scratch,
@@ -120,7 +120,7 @@ impl Site {
             Configuration::default().upstream("primary", &primary, "").upstream("standby", &standby, "priority: 1");
         let configuration = configuration.certificate(&servers[0].authority().server("proxy", &[]));
         let proxies = [configuration.start(), configuration.start()];
-        // Apache reads the authority as `www-data`.
+        // Apache reads the CA certificate as `www-data`.
         let files = Scratch::new("authority");
         fs::set_permissions(files.path(), PermissionsExt::from_mode(0o755)).unwrap();
         fs::copy(&servers[0].authority().ca_file, files.join("ca.crt")).unwrap();
@@ -165,7 +165,7 @@ impl Site {
                 }
                 sleep(Duration::from_secs(1));
             }
-            // The logins that still hang must not be saved by the repair.
+            // The logins that still hang must not succeed because of the repair.
             let waiting = Stopwatch::start();
             while begun.iter().flatten().any(|login| !login.is_finished()) && !waiting.has_reached(PERSON_WAITS) {
                 sleep(Duration::from_millis(100));
@@ -177,8 +177,8 @@ impl Site {
     }
 }
 
-/// Gives the standby the primary's certificate. The authorities of all test servers have one name, and GnuTLS trusts only
-/// one of two such.
+/// Gives the standby the primary's certificate. The CAs of all test servers have the same name, and GnuTLS trusts only
+/// one of two CAs with the same name.
 fn share_certificate([primary, standby]: &mut [Slapd; 2]) {
     let [from, to] = [&*primary, &*standby].map(|server| server.authority().ca_file.parent().unwrap().to_owned());
     standby.stop();
@@ -208,7 +208,7 @@ fn in_words(lost: &[bool]) -> String {
 }
 
 #[test]
-fn sssd_does_not_go_offline_beside_a_frozen_primary() {
+fn sssd_does_not_go_offline_when_the_primary_is_frozen() {
     sssd::require_packages();
     let mut site = Site::start();
     let clients = [site.through_proxies(Program::Sssd)];

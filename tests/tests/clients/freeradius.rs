@@ -1,5 +1,5 @@
-//! Logins of a VPN or Wi-Fi, at a FreeRADIUS with Debian's configuration and the changes of its page. Its connections
-//! alternate between the service account and the users.
+//! Logins of a VPN or Wi-Fi, at a FreeRADIUS with Debian's configuration and the changes from its page in the manual.
+//! Its connections alternate between the service account and the users.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -83,7 +83,7 @@ impl FreeRadius {
     }
 }
 
-/// Makes the changes of the page, in the files that it names.
+/// Applies the changes from the manual's page to the files that it names.
 fn follow(page: &Page, front: &Endpoint, copy: &Scratch) {
     let in_copy = |text: &str| text.replace(STOCK, &copy.path().display().to_string());
     let named = |beginning: &str| -> Vec<PathBuf> {

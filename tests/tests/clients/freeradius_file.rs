@@ -1,4 +1,4 @@
-//! Edits a configuration file of FreeRADIUS in the ways that its page asks of a reader.
+//! Edits a FreeRADIUS configuration file in the ways that its page in the manual describes.
 
 use std::path::{Path, PathBuf};
 

@@ -12,7 +12,7 @@ use bindproxy_tests::{packages, ports};
 const HAPROXY: &str = "/usr/sbin/haproxy";
 
 #[test]
-fn its_checks_are_not_logged_and_a_client_that_distrusts_the_certificate_is() {
+fn health_checks_are_not_logged_but_a_client_that_rejects_the_certificate_is() {
     packages::require(&[HAPROXY]);
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();

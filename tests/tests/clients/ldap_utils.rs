@@ -53,7 +53,7 @@ fn a_stale_password_counts_once() {
                 scope.spawn(move || {
                     barrier.wait();
                     for attempt in (device..ATTEMPTS).step_by(CONNECTIONS) {
-                        // Some ask for the password policy, some do not.
+                        // Only some attempts request the password policy control.
                         let more: &[&str] = if attempt % 2 == 0 { &["-e", "ppolicy"] } else { &[] };
                         let (code, output) = who_am_i(front, dn, "stale", more);
                         assert_eq!(code, Some(49), "{output}");

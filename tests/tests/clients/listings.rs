@@ -1,4 +1,4 @@
-//! Programs that list all users, and take a missing one for a deleted one. They must never get a short list that looks
+//! Programs that list all users, and treat a missing user as deleted. They must never get a truncated list that looks
 //! complete.
 
 use std::io;

@@ -20,9 +20,9 @@ use crate::nslcd::Nslcd;
 use crate::page::SERVICE_PASSWORD;
 use crate::sssd::add_unix_user;
 
-/// Every member has noticed a changed file by then.
+/// Every member notices a changed file within this time.
 const NOTICED: Duration = Duration::from_secs(5);
-/// What the manual promises.
+/// The manual guarantees that the old server is no longer used after this time.
 const OLD_SERVER_UNUSED_AFTER: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(300);
 
@@ -157,7 +157,7 @@ fn migrate(order: [File; 3]) {
 }
 
 #[test]
-fn the_files_can_arrive_in_any_order() {
+fn the_migration_works_whatever_the_order_in_which_its_files_arrive() {
     use File::{Ca, Configuration, Password};
     for first in [[Configuration, Ca, Password], [Ca, Password, Configuration], [Password, Configuration, Ca]] {
         let [one, two, three] = first;

@@ -37,7 +37,7 @@ fn check(front: &Endpoint, users: usize) -> [usize; 3] {
 }
 
 #[test]
-fn the_rule_of_gitlab_blocks_no_user_when_the_only_server_stops() {
+fn the_gitlab_user_check_blocks_no_user_when_the_only_server_stops() {
     packages::require(&["/usr/bin/ruby", "/usr/share/doc/ruby-net-ldap"]);
     let mut server = Slapd::start(&Settings { entries: listed_people(USERS, 0), ..Settings::default() });
     let dn = server.add_user("gitlab", SERVICE_PASSWORD);

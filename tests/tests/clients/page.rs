@@ -13,7 +13,7 @@ use serde_json::Value;
 pub const PROXY: &str = "ldaps://bindproxy.example.org";
 /// The address of the second proxy, on the pages that name one.
 const SECOND_PROXY: &str = ", ldaps://bindproxy2.example.org";
-/// The authority of its certificate.
+/// The CA file for the proxy's certificate, as shown on the pages.
 pub const AUTHORITY: &str = "/etc/ssl/certs/example-ca.pem";
 /// The password of the service accounts.
 pub const SERVICE_PASSWORD: &str = "SERVICE-PASSWORD";
@@ -49,12 +49,12 @@ impl Page {
         found
     }
 
-    /// Returns the first code block after this text, with the address and authority of a running proxy.
+    /// Returns the first code block after this text, with the address and CA file of a running proxy.
     pub fn settings(&self, introduction: &str, front: &Endpoint) -> String {
         self.settings_for(introduction, &front.url(), front.ca_file.as_ref().expect("an endpoint with TLS"))
     }
 
-    /// The same with one address or several, written as the application wants them.
+    /// Returns the first code block after this text, with one or more addresses in the application's own format.
     pub fn settings_for(&self, introduction: &str, urls: &str, ca_file: &Path) -> String {
         let block = self.block(introduction);
         assert!(block.contains(PROXY) && block.contains(AUTHORITY), "{}: {block}", self.name);
@@ -76,8 +76,8 @@ pub fn caching_proxy(heading: &str, slapd: &Slapd) -> Proxy {
     Configuration::in_front_of(&slapd.ldaps()).section("searchCache", &rules).start()
 }
 
-/// Runs the command with which the proxy says that the device of this login can be found, and returns its output. It
-/// reads this log, and not that of the page.
+/// Runs the command that the proxy suggests for finding the device of this login, and returns its output. The command
+/// reads this log instead of the one on the page.
 pub fn find_device(proxy: &Proxy, login: &str, log: &Path) -> String {
     let (status, body) = proxy.get("/api/v1/offenders").expect("an answer");
     assert_eq!(status, 200, "{body}");

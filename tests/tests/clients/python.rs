@@ -175,7 +175,7 @@ fn a_stale_password_from_ldap3_costs_one_failure() {
     }
 }
 
-/// Who ldap3 is after a login by NTLM.
+/// Returns the identity of ldap3's connection after an NTLM login.
 fn ntlm(endpoint: &Endpoint, user: &str) -> String {
     let address = endpoint.socket_address();
     run(NTLM, &[&address.ip().to_string(), &address.port().to_string(), user])
@@ -191,7 +191,7 @@ fn ldap3_logs_in_by_ntlm() {
     assert_eq!(ntlm(&directory.endpoint(), "CORP\\nobody"), "False None\ndone\n");
 }
 
-/// The last bind of an NTLM login has an empty name and is no anonymous one.
+/// The last bind of an NTLM login has an empty name but is not anonymous.
 #[test]
 fn no_other_client_inherits_an_ntlm_login() {
     let directory = ActiveDirectory::start(&[Account::new("administrator", "right")]);

@@ -13,7 +13,7 @@ use crate::dovecot::{self, Dovecot};
 use crate::listings::{SMALL_POOL, fill_pool};
 use crate::page::{Page, SERVICE_PASSWORD};
 
-/// One login begins in each of so many seconds.
+/// One login begins every second, for this many seconds.
 const LOGINS: usize = 15;
 
 struct Site {

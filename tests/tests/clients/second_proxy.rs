@@ -61,7 +61,7 @@ fn applications_move_after(fault: State) {
     let proxies = routes
         .each_ref()
         .map(|route| Configuration::in_front_of(&failover::address(&server, route)).certificate(&identity).start());
-    // Apache reads the authority as `www-data`.
+    // Apache reads the CA certificate as `www-data`.
     let files = Scratch::new("authority");
     fs::set_permissions(files.path(), PermissionsExt::from_mode(0o755)).unwrap();
     let ca_file = files.write("ca.crt", fs::read(&server.authority().ca_file).unwrap());

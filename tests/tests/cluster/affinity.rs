@@ -12,7 +12,7 @@ use crate::fixture::SOON;
 const MEMBERS: usize = 3;
 
 #[test]
-fn members_agree_and_a_new_hashing_key_moves_no_name() {
+fn members_pick_the_same_server_for_a_name_even_after_a_hashing_key_rotation() {
     let directories = TwoDirectories::start(&Settings { listens_everywhere: true, ..Settings::default() });
     let [one, other] = directories.0.each_ref().map(|server| server.endpoint().socket_address());
     let plan = Plan::new(MEMBERS, one).directory(other).section("upstreamPolicy", "strategy: Affinity");

@@ -28,7 +28,7 @@ fn scaling_from_one_to_five_to_two_members_costs_one_failure() {
     let watch = Stopwatch::start();
     lab.launch(&[1, 2, 3, 4]);
     watch.report("four more are ready");
-    // Ready means joined: nobody asks the directory about what pod-0 knows.
+    // A ready pod has joined, so no pod forwards a password that pod-0 has cached.
     for pod in lab.pods() {
         assert_eq!(login(pod, &dn, "stale").0, 49);
     }
@@ -45,7 +45,7 @@ fn scaling_from_one_to_five_to_two_members_costs_one_failure() {
     let watch = Stopwatch::start();
     lab.wait_until_whole(SOON);
     watch.report("who says goodbye is nobody's peer");
-    // The third one says nothing: suspected, then dropped.
+    // The third pod dies without notice, so it becomes suspect and is then dropped.
     lab.pod_mut(2).kill();
     lab.announce(&[0, 1]);
     let watch = Stopwatch::start();
@@ -60,7 +60,7 @@ fn scaling_from_one_to_five_to_two_members_costs_one_failure() {
     assert_eq!((flushed.acknowledged, flushed.unreachable), (vec!["pod-0".to_owned(), "pod-1".to_owned()], vec![]));
 }
 
-/// SRV records where their name is given.
+/// Discovery uses SRV records if their name is configured.
 #[test]
 fn members_find_each_other_by_srv_records() {
     let field = Discovery::Written("{srv: _peers._tcp.lab.test}".to_owned());

@@ -12,7 +12,7 @@ use bindproxy_tests::{request, wait};
 
 use crate::fixture::{SOON, plan, slapd};
 
-/// A pod without a cluster is a proxy all the same.
+/// Asserts that a pod without a cluster still works as a proxy.
 fn serves_alone(pod: &Pod, uid: &str) {
     let dn = slapd().add_user(uid, "right");
     assert_eq!(login(pod, &dn, "right").0, 0);
@@ -32,7 +32,7 @@ fn a_member_serves_alone_until_the_dns_name_of_its_peers_exists() {
     serves_alone(lab.pod(0), "no-such-name");
     let log = lab.pod(0).log();
     assert!(log.contains(PEERS), "the log does not name the name:\n{log}");
-    // It comes into being, and so does the cluster.
+    // Once the DNS name exists, the cluster forms.
     lab.announce(&[0, 1]);
     lab.launch(&[1]);
     lab.wait_until_whole(SOON);
@@ -42,7 +42,7 @@ fn a_member_serves_alone_until_the_dns_name_of_its_peers_exists() {
 #[test]
 fn five_thousand_peer_addresses_fill_neither_memory_nor_log() {
     let mut lab = Lab::prepare(&plan(2).discovery(Discovery::Dns));
-    // An answer has room for 4,000 addresses of one kind. All of them lie where nobody is.
+    // A DNS answer has room for 4,000 addresses of one family. Nothing listens at any of them.
     let four = (0..4_000_u32).map(|n| IpAddr::V4(Ipv4Addr::from_bits(0xC612_F000 + n)));
     let six = (0..1_000_u128).map(|n| IpAddr::V6(Ipv6Addr::from_bits((0x2001_0DB8 << 96) + n)));
     lab.names().set_addresses(PEERS, four.chain(six).collect());
@@ -54,7 +54,7 @@ fn five_thousand_peer_addresses_fill_neither_memory_nor_log() {
     assert!(memory < 200 << 20, "{memory} octets of memory");
     let log = lab.pod(0).log();
     assert!(log.len() < 200_000, "the log is {} octets long", log.len());
-    // Back to something sensible.
+    // Restore the real addresses.
     lab.announce(&[0, 1]);
     lab.launch(&[1]);
     lab.wait_until_whole(SOON);
@@ -84,18 +84,18 @@ fn a_member_with_an_expired_certificate_serves_alone_until_it_is_renewed() {
             lab.pod(number).metric("bindproxy_cluster_rejected_total", &[]) > 0.0
         });
     }
-    // The one with the expired certificate serves without a cluster.
+    // The member with the expired certificate serves without a cluster.
     lab.pod_mut(2).wait_until_ready(SOON);
     serves_alone(lab.pod(2), "expired");
     let log = lab.pod(2).log();
     assert!(log.to_lowercase().contains("expired"), "the log does not say what is wrong:\n{log}");
-    // A new certificate heals it without a restart.
+    // A new certificate lets the member join without a restart.
     let good = lab.credentials().authority.member("renewed", &lab.credentials().cluster);
     lab.pod(2).set_identity(&good);
     lab.pod(2).reload();
     lab.wait_until_whole(SOON);
     assert_eq!(lab.pod(0).peers("alive"), 2.0);
-    // Whoever refused it tells it what is new, as soon as it is a member.
+    // The members that rejected it send it new failures as soon as it has joined.
     let dn = slapd().add_user("renewed", "right");
     assert_eq!(login(lab.pod(0), &dn, "stale").0, 49);
     wait::until_true("the news at the pod with the new certificate", SOON, || {
@@ -103,7 +103,7 @@ fn a_member_with_an_expired_certificate_serves_alone_until_it_is_renewed() {
     });
 }
 
-/// Clients take all descriptors of one pod: it and the others go on giving right answers.
+/// Clients use up all file descriptors of one pod. That pod and the others must keep answering correctly.
 #[test]
 fn a_member_recovers_from_a_lack_of_descriptors() {
     let mut lab = Lab::prepare(&plan(2));

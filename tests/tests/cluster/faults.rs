@@ -1,4 +1,4 @@
-//! Pods that vanish or hang in the middle of something.
+//! Pods that vanish or hang while they are handling binds.
 
 use bindproxy_directory::{Behaviour, Hold, Match};
 use bindproxy_tests::lab::Lab;
@@ -17,13 +17,13 @@ fn wait_until_one_of_three_is_given_up(lab: &Lab) {
     }
 }
 
-/// The pod that asks the directory is killed before the answer; whoever waits elsewhere is answered.
+/// The pod that forwards a bind is killed before the answer. Clients that wait at other pods still get an answer.
 #[test]
 fn a_pod_killed_during_a_bind_costs_at_most_one_attempt_for_each_survivor() {
     let directory = scripted_directory(12);
     let plan = Plan::new(3, directory.addr()).section("upstreamPolicy", PATIENT);
     let mut lab = Lab::start(&plan);
-    // Whether the pod that asks is also the owner depends on the name, so several are tried.
+    // Whether the forwarding pod is also the coordinator depends on the name, so several names are tried.
     for round in 0..4 {
         let name = dn(round);
         let never_released = Hold::default();
@@ -43,15 +43,15 @@ fn a_pod_killed_during_a_bind_costs_at_most_one_attempt_for_each_survivor() {
         assert!(asked <= 3, "{asked} attempts: the one that died, and at most one of each survivor");
         lab.pod_mut(0).start();
         lab.wait_until_whole(SOON);
-        // What the survivors learned, the new one knows.
+        // The restarted pod knows what the survivors learned.
         assert_eq!(login(lab.pod(0), &name, "stale").0, 49);
         assert_eq!(directory.binds(&name), asked);
     }
 }
 
-/// A pod hangs with its sockets open. It owns a third of all names.
+/// A pod hangs with its sockets open. It coordinates a third of all names.
 #[test]
-fn binds_are_answered_while_the_owner_of_their_names_hangs() {
+fn binds_are_answered_while_the_coordinator_of_their_names_hangs() {
     const NAMES: usize = 30;
     let directory = scripted_directory(3 * NAMES);
     let mut lab = Lab::start(&Plan::new(3, directory.addr()));
@@ -86,7 +86,7 @@ fn binds_are_answered_while_the_owner_of_their_names_hangs() {
 
 /// With `coordination: Strict` no member forwards a bind without the coordinating member. It disconnects the client.
 #[test]
-fn nobody_goes_on_without_the_owner_when_that_is_forbidden() {
+fn with_strict_coordination_no_bind_is_forwarded_without_the_coordinator() {
     const NAMES: usize = 60;
     let directory = scripted_directory(NAMES);
     let mut lab = Lab::start(&Plan::new(3, directory.addr()).coordination("Strict"));
@@ -114,7 +114,7 @@ fn nobody_goes_on_without_the_owner_when_that_is_forbidden() {
     lab.wait_until_whole(SOON);
 }
 
-/// A pod that dies comes back as somebody new, with all that the others know, before it serves.
+/// A pod that dies returns as a new member, and copies everything that the others know before it serves.
 #[test]
 fn a_restarted_pod_gets_all_failures_from_its_peer() {
     let directory = scripted_directory(40);

@@ -9,14 +9,15 @@ use bindproxy_tests::lab::plan::Plan;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::wait::PATIENCE;
 
-/// Only catches a hang. A cluster takes up to ten seconds by itself to join, to notice a silence or to dial again.
+/// This timeout only catches hangs. A cluster normally takes up to ten seconds to join, to notice a silent member, or
+/// to dial again.
 pub(crate) const SOON: Duration = PATIENCE.saturating_add(Duration::from_secs(10));
 /// The longest that the answer to a write is held for a member that does not acknowledge it.
 pub(crate) const HELD: Duration = Duration::from_millis(50);
 /// Fields of `upstreamPolicy` with which no request ends by a timeout while a test holds its answer.
 pub(crate) const PATIENT: &str = "requestTimeoutSeconds: 60";
 
-/// The one slapd; each test uses users of its own.
+/// The shared slapd. Each test uses its own users.
 pub(crate) fn slapd() -> &'static Slapd {
     static SLAPD: OnceLock<Slapd> = OnceLock::new();
     SLAPD.get_or_init(own_slapd)
@@ -27,20 +28,20 @@ pub(crate) fn own_slapd() -> Slapd {
     Slapd::start(&Settings { listens_everywhere: true, ..Settings::default() })
 }
 
-/// A cluster of so many pods in front of [`slapd`].
+/// A cluster of the given number of pods in front of [`slapd`].
 pub(crate) fn plan(pods: usize) -> Plan {
     Plan::new(pods, slapd().endpoint().socket_address())
 }
 
-/// As [`plan`], for tests that count the attempts of pods which have not heard of each other's yet.
+/// Like [`plan`], for tests that count attempts made before the pods have learned of each other's failures.
 ///
-/// `Lease` and `Strict` ask the owner in the same way. But `Lease` goes on without it after 100 ms, and on a busy machine
-/// an owner is that late now and then.
+/// `Lease` and `Strict` ask the coordinator in the same way. But `Lease` proceeds without it after 100 ms, and on a
+/// busy machine a coordinator is occasionally that late.
 pub(crate) fn strict_plan(pods: usize) -> Plan {
     plan(pods).coordination("Strict")
 }
 
-/// A scripted directory that pods can reach, with so many users (see [`dn`]).
+/// A scripted directory that pods can reach, with the given number of users (see [`dn`]).
 pub(crate) fn scripted_directory(users: usize) -> RunningDirectory {
     let entries = (0..users).map(|number| Entry::person(&format!("u{number}"), "A user", "right")).collect();
     let options = Options { listen: SocketAddr::from(([0, 0, 0, 0], 0)), entries, ..Options::default() };

@@ -15,7 +15,7 @@ use bindproxy_tests::wait;
 
 use crate::fixture::{SOON, plan, slapd};
 
-/// Where the first impostor waits; the others on the ports after it.
+/// The port of the first impostor. The others listen on the following ports.
 const FIRST_PORT: u16 = 7950;
 
 /// Two pods that also dial addresses of the test itself, where impostors may wait.
@@ -36,7 +36,7 @@ fn rejected(lab: &Lab) -> f64 {
     lab.pods().iter().map(|pod| pod.metric("bindproxy_cluster_rejected_total", &[])).sum()
 }
 
-/// A failed bind of `count` names that nobody has, to be believed or not.
+/// Returns a message with forged failed binds for `count` nonexistent names.
 fn invented(count: u8, now: Tick) -> Message {
     // The shortest answer of a directory: invalidCredentials.
     let verdict = Verdict::from_octets(&[0x61, 7, 0x0A, 1, 49, 4, 0, 4, 0]).expect("a verdict");
@@ -59,8 +59,8 @@ fn invented(count: u8, now: Tick) -> Message {
 struct Case {
     what: &'static str,
     impostor: Impostor,
-    /// How it is counted when it dials; `None` for the one with which nothing is wrong. It shows that the
-    /// others could have heard something.
+    /// The label under which this impostor is counted when it dials. `None` for the genuine member, a control which
+    /// shows that the impostors could have received gossip.
     counted: Option<&'static str>,
 }
 
@@ -103,7 +103,7 @@ fn knowledge(heard: &Heard, counted: Option<&str>) -> usize {
     heard.knowledge() - if counted == Some("key") { profiles.count() } else { 0 }
 }
 
-/// Waits until both pods have greeted each other and the genuine one, which dials nobody back.
+/// Waits until both pods have greeted each other and the genuine test member, which does not dial back.
 fn wait_until_dialled(lab: &Lab) {
     wait::until_true("the genuine one to be told things", SOON, || {
         lab.pods().iter().all(|pod| pod.links("out") >= 2.0)
@@ -122,11 +122,11 @@ pub(crate) fn lab_with_a_listener() -> (Lab, Waiting) {
     (lab, waiting)
 }
 
-/// Its connections never end, so only the deadline of a lease lets the binds of its names go on.
+/// The coordinator's connections stay open, so only the lease deadline lets binds for its names proceed.
 #[test]
-fn binds_go_on_without_a_lease_if_the_owner_answers_only_pings() {
+fn binds_go_on_without_a_lease_if_the_coordinator_answers_only_pings() {
     let (lab, owner) = lab_with_a_listener();
-    // Enough that it owns some of them.
+    // Enough names that the silent member coordinates some of them.
     for number in 0..60 {
         let dn = slapd().add_user(&format!("unanswered-{number}"), "right");
         assert_eq!(login(lab.pod(number % 2), &dn, "stale").0, 49);
@@ -136,8 +136,8 @@ fn binds_go_on_without_a_lease_if_the_owner_answers_only_pings() {
     owner.end();
 }
 
-/// Each impostor dials a member that knows something, tells it something, and asks for everything.
-/// Then all wait where members dial them, while the members learn something new.
+/// Each impostor dials a member that has cached failures, sends it forged ones, and requests all of its data. Then all
+/// impostors listen where members dial them, while the members cache new failures.
 #[test]
 fn a_peer_that_is_no_member_gets_no_gossip() {
     let lab = lab(6);
@@ -203,7 +203,7 @@ fn a_peer_that_is_no_member_gets_no_gossip() {
     }
 }
 
-/// The octets that a genuine member sent, sent again.
+/// Replays the bytes that a genuine member sent.
 #[test]
 fn a_replayed_connection_gets_no_gossip() {
     let lab = Lab::start(&plan(2));
@@ -228,7 +228,8 @@ fn a_replayed_connection_gets_no_gossip() {
     let counted = refused();
     let answer = replay(target, &recorded);
     println!("{} octets were replayed, {} came back", recorded.len(), answer.len());
-    // A handshake's first flight, which nobody without the key of the first connection can read or go on from.
+    // The answer is only the first flight of a handshake, which cannot be read or continued without the key of the
+    // first connection.
     assert!(answer.len() < 4_000, "{} octets came back", answer.len());
     wait::until_true("the replay to be counted", SOON, || refused() > counted);
     for pod in lab.pods() {
@@ -237,7 +238,7 @@ fn a_replayed_connection_gets_no_gossip() {
     assert_eq!(lab.pod(0).peers("alive"), 1.0, "the other pod alone");
 }
 
-/// What is no greeting at all.
+/// Sends bytes that are not a greeting at all.
 #[test]
 fn garbage_on_the_cluster_port_is_rejected_and_does_no_harm() {
     let lab = Lab::start(&plan(2));

@@ -1,4 +1,4 @@
-//! Members that know only one other, as the new pods of a Deployment do behind a DNS cache.
+//! Members that discover only one other member, as the new pods of a Deployment do behind a DNS cache.
 
 use std::net::SocketAddr;
 use std::process::Command;
@@ -14,7 +14,7 @@ use bindproxy_tests::{process, wait};
 
 use crate::fixture::{SOON, plan, slapd, strict_plan};
 
-/// Starts pod 0, and then all others at once, whose discovery lists only that one.
+/// Starts pod 0, and then all others at once, whose discovery lists only pod 0.
 fn around_the_first(pods: usize) -> Lab {
     let mut lab = Lab::prepare(&strict_plan(pods));
     let first = static_discovery(&[lab.pod(0).cluster_address()]);
@@ -44,7 +44,7 @@ fn wait_for_pings(pod: &Pod) {
 }
 
 #[test]
-fn five_members_that_knew_only_a_sixth_cost_one_failure_after_it_has_left() {
+fn five_members_introduced_by_a_sixth_still_cost_one_failure_after_it_has_left() {
     let mut lab = around_the_first(6);
     lab.pod_mut(0).stop();
     lab.wait_until_whole(SOON);
@@ -52,7 +52,7 @@ fn five_members_that_knew_only_a_sixth_cost_one_failure_after_it_has_left() {
 }
 
 #[test]
-fn they_meet_again_after_a_partition_that_outlasts_the_member_who_introduced_them() {
+fn members_reconnect_after_a_partition_that_outlasts_the_member_that_introduced_them() {
     let mut lab = around_the_first(6);
     lab.pod_mut(0).stop();
     lab.part(&[1, 2], &[3, 4, 5]);
@@ -66,7 +66,7 @@ fn they_meet_again_after_a_partition_that_outlasts_the_member_who_introduced_the
 }
 
 #[test]
-fn an_introduced_member_that_cannot_be_reached_is_no_fault_and_is_tried_again() {
+fn an_unreachable_introduced_member_is_retried_and_not_reported_as_a_fault() {
     let mut lab = around_the_first(3);
     lab.pod_mut(2).stop();
     lab.part(&[1], &[2]);
@@ -82,7 +82,7 @@ fn an_introduced_member_that_cannot_be_reached_is_no_fault_and_is_tried_again() 
 }
 
 #[test]
-fn ten_thousand_introductions_that_lead_nowhere_harm_no_member() {
+fn ten_thousand_introductions_of_unreachable_addresses_harm_no_member() {
     let lab = Lab::start(&strict_plan(2));
     let credentials = lab.credentials();
     let identity = credentials.authority.member("confused", &credentials.cluster);
@@ -98,7 +98,7 @@ fn ten_thousand_introductions_that_lead_nowhere_harm_no_member() {
     expect_one_failure(&lab, "long-list");
 }
 
-/// A Service is such a second address.
+/// A Kubernetes Service, for example, gives a member a second address.
 #[test]
 fn a_second_address_of_a_member_does_not_end_the_connection_in_use() {
     let mut lab = Lab::prepare(&plan(2));
@@ -115,12 +115,12 @@ fn a_second_address_of_a_member_does_not_end_the_connection_in_use() {
     lab.launch(&[1]);
     lab.wait_until_whole(SOON);
     wait_for_pings(lab.pod(1));
-    // It has dialled both addresses once, and was dialled back.
+    // The member has dialled both addresses once, and was dialled back.
     assert_eq!(received(lab.pod(1), "hello"), 3.0);
 }
 
 #[test]
-fn thirty_members_that_know_only_one_form_a_whole_cluster() {
+fn thirty_members_that_discover_only_one_member_form_a_complete_cluster() {
     let lab = around_the_first(30);
     let dn = slapd().add_user("thirty", "right");
     for pod in lab.pods() {

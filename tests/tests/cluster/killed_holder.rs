@@ -8,11 +8,12 @@ use bindproxy_tests::wait;
 
 use crate::fixture::{PATIENT, SOON, dn, scripted_directory};
 
-/// Enough that every pod owns some of them.
+/// Enough names that every pod coordinates some of them.
 const NAMES: usize = 12;
 const CLIENTS_OF_EACH_POD: usize = 2;
 
-/// Nobody can tell whether the attempt of the killed pod counted, so the survivors ask once more. Together, not each.
+/// No member can tell whether the killed pod's attempt counted, so the survivors repeat it: once in total, not once per
+/// survivor.
 #[test]
 fn the_survivors_together_repeat_each_lost_attempt_once() {
     let names: Vec<String> = (0..NAMES).map(dn).collect();

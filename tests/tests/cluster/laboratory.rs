@@ -18,8 +18,8 @@ fn is_cut_off(lab: &Lab, from: usize, to: usize) -> bool {
     !is_answered(lab, from, lab.network().address(to), Duration::from_secs(1))
 }
 
-/// Whether a packet from a pod reaches the address and its answer comes back: a connection to a port
-/// where nobody listens is refused at once, and one into nothing is not.
+/// Returns whether a packet from a pod reaches the address and its answer comes back. A connection to a closed port is
+/// refused immediately, while one whose packets are dropped is not.
 fn is_answered(lab: &Lab, from: usize, to: Ipv4Addr, limit: Duration) -> bool {
     let connect = format!("exec 3<>/dev/tcp/{to}/1");
     let (status, said) = process::outcome(Command::new("ip").args([
@@ -40,11 +40,11 @@ fn is_answered(lab: &Lab, from: usize, to: Ipv4Addr, limit: Duration) -> bool {
 }
 
 #[test]
-fn cuts_hold_in_one_direction_and_spare_the_test_itself() {
+fn a_one_way_cut_blocks_only_that_pair_of_pods_and_not_the_directory() {
     let lab = Lab::prepare(&plan(3));
     assert!(reaches(&lab, 0, 1) && reaches(&lab, 1, 0) && reaches(&lab, 2, 0));
     lab.network().cut(&[0], &[1]);
-    // Neither gets an answer: one is not heard, the other does not hear.
+    // Neither pod gets an answer: the cut drops one pod's requests, and the replies to the other's.
     assert!(is_cut_off(&lab, 0, 1) && is_cut_off(&lab, 1, 0));
     assert!(reaches(&lab, 0, 2) && reaches(&lab, 1, 2));
     lab.part(&[0], &[2]);
@@ -54,7 +54,7 @@ fn cuts_hold_in_one_direction_and_spare_the_test_itself() {
 }
 
 #[test]
-fn names_change_while_the_pods_run() {
+fn dns_records_can_change_while_the_pods_run() {
     let lab = Lab::prepare(&plan(2));
     let find = || {
         let namespace = lab.network().namespace(0);
@@ -67,7 +67,7 @@ fn names_change_while_the_pods_run() {
     assert_eq!(find(), Some(1));
     lab.announce(&[0, 1]);
     assert_eq!(find(), Some(2));
-    // Too long for a datagram: asked for again over TCP.
+    // This answer is too long for a datagram, so the query is repeated over TCP.
     lab.names().set_addresses(PEERS, (0..2_000_u32).map(|n| Ipv4Addr::from_bits(0x0A00_0001 + n).into()).collect());
     assert_eq!(find(), Some(2_000));
     assert!(lab.names().questions() >= 4);

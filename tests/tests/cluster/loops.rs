@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::fixture::{SOON, plan, slapd};
 
 const NAME: &str = "ldap.lab.test";
-/// Checks, the test's own questions, and clients that log in until the answer of the name server has aged.
+/// Allows for health checks, the test's own requests, and clients that log in until the cached DNS answer has expired.
 const MAX_CONNECTIONS: u64 = 500;
 
 /// Connections that the kernel of this pod has accepted.
@@ -53,7 +53,8 @@ fn a_loop_through_another_member_is_detected_and_ends_when_dns_is_corrected() {
 
     let before = [accepted(&lab, 0), accepted(&lab, 1)];
     lab.names().set_addresses(NAME, vec![IpAddr::V4(lab.network().address(1))]);
-    // Each of these holds the connection that it has, so the next one needs another, which goes the new way.
+    // Each of these clients holds its upstream connection, so the next client needs a new one, which goes to the new
+    // address.
     let mut bound = Vec::new();
     for number in [0, 1] {
         wait::until_true("the loop is known", Duration::from_secs(40), || {

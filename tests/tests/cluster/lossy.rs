@@ -10,9 +10,9 @@ use crate::fixture::{SOON, plan, slapd};
 
 const LASTS: Duration = Duration::from_secs(15);
 
-/// Nobody is taken for gone, no client notices, and what one learns the others know.
+/// No member is considered gone, no client notices, and all members learn each other's failures.
 #[test]
-fn a_lossy_network_leaves_the_membership_whole() {
+fn no_member_is_dropped_on_a_lossy_network() {
     let lab = Lab::start(&plan(3));
     let person = slapd().add_user("lossy-person", "right");
     lab.network().lose(&[0], &[1, 2]);

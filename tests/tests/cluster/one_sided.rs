@@ -6,7 +6,7 @@ use bindproxy_tests::lab::device::storm;
 
 use crate::fixture::{SOON, slapd, strict_plan};
 
-/// Who is dialled dials back, so leases are asked for in both directions.
+/// A member that is dialed dials back, so leases can be requested in both directions.
 #[test]
 fn a_member_that_discovers_no_peers_joins_those_that_dial_it() {
     let mut lab = Lab::prepare(&strict_plan(2));
@@ -14,13 +14,13 @@ fn a_member_that_discovers_no_peers_joins_those_that_dial_it() {
     lab.pod_mut(1).set_discovery(&format!("{{static: [\"{own}\"]}}"));
     lab.launch(&[0, 1]);
     lab.wait_until_whole(SOON);
-    // Of several names each pod owns some.
+    // With several names, each pod coordinates some.
     for number in 0..6 {
         let dn = slapd().add_user(&format!("one-sided-{number}"), "right");
         let _answers = storm(&lab.some(&[0, 1]), &dn, "stale").expect(49);
         assert_eq!((slapd().failures(&dn), slapd().binds(&dn)), (1, 1), "{dn}; leases: {}", lab.leases());
     }
-    // It has no other way to the first one than that.
+    // The member that discovers no peers can reconnect to the first one only by being dialed.
     lab.pod_mut(0).kill();
     lab.launch(&[0]);
     lab.wait_until_whole(SOON);

@@ -10,7 +10,8 @@ use crate::fixture::{PATIENT, SOON, plan, slapd};
 const LEFT: [usize; 2] = [0, 1];
 const RIGHT: [usize; 3] = [2, 3, 4];
 
-/// Whether it has given up all connections but those with so many others: of two with one member, one is lost first.
+/// Returns whether the pod has closed all connections except those to the given number of members. Of the two
+/// connections to a member, one is lost before the other.
 fn is_with(pod: &Pod, others: f64) -> bool {
     pod.peers("alive") == others && pod.links("in") == others && pod.links("out") == others
 }
@@ -27,7 +28,7 @@ fn both_sides_of_a_partition_serve_and_converge_when_it_heals() {
     let mut lab = Lab::start(&plan(5).section("upstreamPolicy", PATIENT));
     let watch = Stopwatch::start();
     lab.part(&LEFT, &RIGHT);
-    // Before anybody has noticed: nobody hangs.
+    // Before any member has noticed the partition, binds must not hang.
     let dn = slapd().add_user("parted-at-once", "right");
     for pod in lab.pods() {
         assert_eq!(login(pod, &dn, "right").0, 0);
@@ -41,7 +42,7 @@ fn both_sides_of_a_partition_serve_and_converge_when_it_heals() {
     watch.report("the partition was noticed");
 
     let dn = slapd().add_user("parted", "right");
-    // So that an owner that is late adds no attempt.
+    // This keeps a slow coordinator from causing an extra attempt.
     coordinate(&mut lab, "Strict");
     std::thread::scope(|scope| {
         let left = scope.spawn(|| storm(&lab.some(&LEFT), &dn, "stale").expect(49));
@@ -76,7 +77,7 @@ fn both_sides_of_a_partition_serve_and_converge_when_it_heals() {
     loss_in_one_direction(&lab);
 }
 
-/// One pod hears everybody and is heard by nobody; then the other way round.
+/// One pod receives from all others, but none receives from it. Then the direction is reversed.
 fn loss_in_one_direction(lab: &Lab) {
     const OTHERS: [usize; 4] = [1, 2, 3, 4];
     for (case, (from, to)) in [(&[0][..], &OTHERS[..]), (&OTHERS[..], &[0][..])].into_iter().enumerate() {
@@ -91,7 +92,7 @@ fn loss_in_one_direction(lab: &Lab) {
             assert!((1..=2).contains(&asked), "{asked} attempts for {dn}");
             assert_eq!(login(lab.pod(0), &dn, "right").0, 0);
         }
-        // Connections need both directions, so after a while everybody knows.
+        // Connections need both directions, so after a while all members notice the loss.
         wait::until_true("the pod to see itself alone", SOON, || is_with(lab.pod(0), 0.0));
         for pod in lab.some(&OTHERS) {
             wait::until_true("the others to see themselves alone", SOON, || is_with(pod, 3.0));

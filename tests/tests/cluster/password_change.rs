@@ -1,4 +1,4 @@
-//! A password is changed through one pod, and its owner logs in at another one at once.
+//! A password is changed through one pod, and the user immediately logs in at another.
 
 use std::time::Duration;
 
@@ -51,7 +51,7 @@ fn a_new_password_is_accepted_at_every_pod_once_the_change_is_answered() {
 }
 
 #[test]
-fn a_failure_right_after_a_change_is_remembered() {
+fn a_failure_immediately_after_a_password_change_is_cached() {
     let lab = Lab::start(&plan(2));
     let dn = slapd().add_user("fails-at-once", "password");
     let (mut near, mut phone) = (administrator(&lab, 0), lab.pod(0).endpoint().connect());

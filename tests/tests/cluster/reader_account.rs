@@ -1,4 +1,4 @@
-//! All members have the same password for reader accounts. If it is wrong, it must not lock the account.
+//! All members have the same service account password. If it is incorrect, they must not lock the account.
 
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::pod::Pod;
@@ -14,9 +14,10 @@ fn surveys(pod: &Pod, result: &str) -> usize {
     pod.log().matches(result).count()
 }
 
-/// The password changes in a whole cluster: members that are still joining may take different ones for its owner.
+/// The test changes the password in a fully formed cluster, because members that are still joining may disagree about
+/// the account's coordinator.
 #[test]
-fn one_member_tries_a_wrong_password() {
+fn only_one_member_tries_an_incorrect_service_account_password() {
     const REFUSED: &str = "rejects directory.bindDN";
     let reader = slapd().add_user("reading-account", "right");
     let files = Scratch::new("reading-account");
@@ -41,7 +42,7 @@ fn one_member_tries_a_wrong_password() {
 }
 
 #[test]
-fn one_member_tries_a_password_that_was_changed_at_the_directory() {
+fn only_one_member_tries_a_service_account_password_that_was_changed_at_the_directory() {
     let reader = slapd().add_user("rotated-reader", "right");
     let files = Scratch::new("rotated-reader");
     let fields = format!("bindDN: '{reader}', passwordFile: {}", files.write("directory.password", "right").display());
@@ -50,7 +51,7 @@ fn one_member_tries_a_password_that_was_changed_at_the_directory() {
     wait::until_true("each member to have logged in", SOON, || all_have("the state of accounts"));
 
     slapd().modify(&reader, &[(Change::Replace, "userPassword", &[b"next"])]);
-    // The last success of the reader account proves its password for a second.
+    // After a successful login, the service account's password counts as correct for one second.
     std::thread::sleep(std::time::Duration::from_millis(1_100));
     for (number, pod) in lab.pods().iter().enumerate() {
         assert_eq!(login(&pod.endpoint(), &slapd().add_user(&format!("rotated-{number}"), "right"), "right"), 0);

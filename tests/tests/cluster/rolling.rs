@@ -1,4 +1,4 @@
-//! All pods are replaced, one after the other, while stale devices hammer.
+//! All pods are replaced one after the other, while devices keep sending stale passwords.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -21,10 +21,10 @@ const DEVICES: usize = 20;
 /// A device's pause between two attempts.
 const PACE: Duration = Duration::from_millis(40);
 
-/// What became of one attempt.
+/// The outcome of one attempt.
 enum Attempt {
     Answered(u32),
-    /// The pod has closed the connection in order, and the client connects again.
+    /// The pod has closed the connection cleanly, and the client connects again.
     Closed,
     /// The connection was reset.
     Dropped(String),
@@ -43,13 +43,13 @@ fn attempt(connection: &mut Connection, name: &str) -> Attempt {
 }
 
 #[test]
-fn the_directory_counts_one_failure_of_each_device_over_the_whole_roll() {
+fn each_device_costs_one_failure_during_the_whole_rolling_update() {
     roll("rolled", &binary(), &[binary()]);
 }
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn an_update_from_the_previous_release_and_its_rollback_forget_no_failure() {
+fn an_update_from_the_previous_release_and_its_rollback_lose_no_cached_failure() {
     let previous = releases::previous().binary();
     roll("updated", &previous, &[binary(), previous.clone()]);
 }
@@ -197,7 +197,7 @@ fn roll(users: &str, first: &Path, programs: &[PathBuf]) {
 }
 
 #[test]
-fn clients_in_the_queue_of_a_pod_that_stops_get_an_answer_or_an_orderly_end() {
+fn queued_clients_of_a_stopping_pod_get_an_answer_or_a_clean_close() {
     let mut lab = Lab::start(&plan(1));
     let name = slapd().add_user("queued", "right");
     lab.pod_mut(0).freeze();

@@ -1,4 +1,4 @@
-//! An update and its rollback with `directory` and `softLockout`, for names in several scripts.
+//! An update and its rollback with `directory` and `softLockout`, for names in several writing systems.
 
 use std::thread;
 
@@ -18,8 +18,8 @@ const USERS: [&str; 4] = ["olga", "Özlem Kaya", "Иван Петров", "ann  
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn from_each_release_and_back_each_password_fails_once_and_no_owner_is_refused() {
-    // Each roll has a slapd and three members, and all at once would starve the other tests.
+fn updating_from_each_release_and_back_repeats_no_failure_and_rejects_no_user() {
+    // Each rolling update needs a slapd and three members, so running all at once would starve the other tests.
     for some in releases::all().chunks(3) {
         thread::scope(|scope| {
             for &release in some {
@@ -41,9 +41,10 @@ fn poll(lab: &Lab, name: &str) {
 
 #[derive(Default)]
 struct Accounts {
-    /// A device sends an old password, and the owner stays away, so that the directory's counter keeps all failures.
+    /// A device sends an old password, and the user does not log in, so that the directory's failure count keeps all
+    /// failures.
     polled: Vec<String>,
-    /// The owner has logged in, and then a guesser has used up the budget.
+    /// The user has logged in, and then an attacker has used up the failure budget.
     guessed: Vec<String>,
 }
 
@@ -77,7 +78,7 @@ impl Accounts {
     }
 }
 
-/// From now on, only a password that is known to be right gets to the directory.
+/// After this, only a known-good password reaches the directory.
 fn use_up_budget(slapd: &Slapd, name: &str) {
     let mut guesser = slapd.endpoint().connect();
     assert_eq!([(); 4].map(|()| guesser.bind(name, "guess")), [49; 4]);

@@ -13,9 +13,10 @@ use crate::fixture::{SOON, plan, slapd, strict_plan};
 
 const NAMES: usize = 10;
 
-/// Devices go on all over the roll: those that were known before it and those that come during it.
+/// Devices keep sending old passwords throughout the rotation, both those that were cached before it and those that
+/// start during it.
 #[test]
-fn rotating_the_hashing_key_under_load_forgets_no_failure() {
+fn rotating_the_hashing_key_under_load_loses_no_cached_failure() {
     let mut lab = Lab::start(&strict_plan(3));
     let names: Vec<String> = (0..NAMES).map(|n| slapd().add_user(&format!("rehashed-{n}"), "right")).collect();
     for (number, name) in names.iter().enumerate() {
@@ -42,7 +43,7 @@ fn rotating_the_hashing_key_under_load_forgets_no_failure() {
             lab.pod_mut(number).rotate_hash_key(&new);
             lab.pod(number).reload();
             lab.pod(number).wait_until_heard();
-            // What is new between two reloads is shared by pods with different current keys.
+            // A failure that is cached between two reloads must be shared by pods with different current keys.
             let late = slapd().add_user(&format!("rehashed-late-{number}"), "right");
             for pod in [2, 0, 1, 2] {
                 assert_eq!(login(lab.pod(pod), &late, "stale").0, 49);
@@ -60,7 +61,7 @@ fn rotating_the_hashing_key_under_load_forgets_no_failure() {
     }
 }
 
-/// Two generations of the authority; then new certificates; then only the new authority.
+/// The members first trust both CAs, then get new certificates, and then trust only the new CA.
 #[test]
 fn the_cluster_keeps_working_while_its_certificate_authority_is_rotated() {
     let mut lab = Lab::start(&plan(3));
@@ -97,15 +98,17 @@ fn the_cluster_keeps_working_while_its_certificate_authority_is_rotated() {
         pod.reload();
     }
     works(&lab, "only the new authority");
-    // What is connected might have outlived everything: a new connection shows what is accepted now.
+    // Existing connections may have survived the whole rotation. Only a new connection shows which certificates are
+    // accepted now.
     lab.pod_mut(0).kill();
     lab.pod_mut(0).start();
     works(&lab, "a new start");
-    // And the old authority's certificates are worth nothing any more.
+    // Certificates from the old CA are no longer accepted.
     let stale = lab.credentials().authority.member("stale", &cluster);
     lab.pod_mut(1).kill();
     lab.pod(1).set_identity(&stale);
-    // With its own new authority it would not even start: `check` says that others would refuse it.
+    // If the pod trusted only the new CA, it would not even start, because `check` reports that other members would
+    // reject it.
     lab.pod(1).put("ca.pem", &both);
     lab.pod_mut(1).start();
     for number in [0, 2] {

@@ -12,7 +12,7 @@ use bindproxy_tests::{request, wait};
 
 use crate::fixture::{HELD, SOON, own_slapd, plan, slapd};
 
-/// A search that has waited this long for an equal one goes to the directory itself.
+/// A search that has waited this long for an identical one goes to the directory itself.
 const LONGEST_WAIT: Duration = Duration::from_secs(1);
 const LASTING: &str = "ttlSeconds: 3600";
 
@@ -25,7 +25,7 @@ fn wait_for_all(lab: &Lab, metric: &str) {
 }
 
 #[test]
-fn a_thousand_lookups_cost_one_search_and_outlive_the_pod_that_made_it() {
+fn a_thousand_lookups_cost_one_search_whose_result_outlives_the_pod_that_made_it() {
     for (share, searches) in [(true, 1), (false, 3)] {
         let group = Group::add(slapd(), &format!("thousand-{share}"));
         let mut lab = Lab::start(&plan(3).section("searchCache", &format!("share: {share}, {}", rules(LASTING))));
@@ -53,7 +53,7 @@ fn a_thousand_lookups_cost_one_search_and_outlive_the_pod_that_made_it() {
 }
 
 #[test]
-fn equal_lookups_at_the_same_moment_cost_one_search_for_each_pod() {
+fn concurrent_identical_lookups_cost_one_search_for_each_pod() {
     let slapd = own_slapd();
     let group = Group::add(&slapd, "at-once");
     let lab = Lab::start(&Plan::new(3, slapd.endpoint().socket_address()).section("searchCache", &rules(LASTING)));

@@ -57,7 +57,7 @@ fn contains(octets: &[u8], wanted: &[u8]) -> bool {
 }
 
 #[test]
-fn frames_logs_and_metrics_give_nothing_away() {
+fn cluster_messages_logs_and_metrics_contain_no_passwords_or_names() {
     let (lab, waiting) = lab_with_a_listener();
     let dn = slapd().add_user(UID, RIGHT);
     for pod in lab.pods() {
@@ -68,7 +68,7 @@ fn frames_logs_and_metrics_give_nothing_away() {
     assert_eq!(owner.bind(&dn, RIGHT), 0);
     assert_eq!(owner.ask(&request::password_modify(None, Some(RIGHT), STALE)).code(), 0);
     assert_eq!(login(lab.pod(0), &dn, "yet-another").0, 49);
-    // What the admin API asks of the others, and what they answer.
+    // Include the admin API's queries to other members, and their replies.
     let _explained = lab.pod(0).ask_api(&format!("/api/v1/explain?name={dn}"));
     let _offenders = lab.pod(0).ask_api("/api/v1/offenders?limit=10");
     let _flushed = lab.pod(0).flush(&dn);
@@ -92,7 +92,7 @@ fn frames_logs_and_metrics_give_nothing_away() {
         for (place, octets) in &places {
             assert!(!contains(octets, &wanted), "{place} contains {what}");
         }
-        // The search finds what is there.
+        // Check that the search would find a secret if one were present.
         assert!(contains(&[b"...", &wanted[..], b"..."].concat(), &wanted));
     }
 }

@@ -10,7 +10,7 @@ use bindproxy_tests::wait;
 use crate::fixture::{SOON, slapd, strict_plan};
 
 #[test]
-fn a_failure_that_one_pod_saw_is_answered_by_all() {
+fn a_failure_seen_by_one_pod_is_cached_by_all() {
     let lab = Lab::start(&strict_plan(5));
     let before = lab.pod(0).entries();
     let dn = slapd().add_user("shared-failure", "right");
@@ -80,7 +80,7 @@ fn a_flush_is_seen_everywhere(lab: &Lab) {
     for pod in lab.pods() {
         assert_eq!(pod.entries(), 0.0, "{}", pod.name());
     }
-    // And stays undone: nobody brings it back by comparing notes.
+    // The failure must stay cleared: anti-entropy must not bring it back.
     std::thread::sleep(Duration::from_secs(3));
     for pod in lab.pods() {
         assert_eq!(pod.entries(), 0.0, "{}", pod.name());
@@ -96,7 +96,7 @@ fn a_flush_says_who_did_not_hear_of_it(mut lab: Lab) {
     assert_eq!(flushed.acknowledged, ["pod-0", "pod-1", "pod-2", "pod-3"]);
     assert_eq!(flushed.unreachable, ["pod-4"]);
     lab.pod_mut(4).thaw();
-    // The one that was away forgets too, and does not bring back what the others forgot.
+    // The pod that was frozen applies the flush too, and does not bring back the failures that the others cleared.
     wait::until_true("the flush at the pod that was frozen", SOON, || lab.pod(4).entries() == 0.0);
     lab.wait_until_equal(0.0, SOON);
     lab.wait_until_whole(SOON);
@@ -105,7 +105,7 @@ fn a_flush_says_who_did_not_hear_of_it(mut lab: Lab) {
     let flushed = lab.pod(0).flush(&dn);
     assert_eq!(flushed.acknowledged, ["pod-0", "pod-1", "pod-2", "pod-4"]);
     assert_eq!(flushed.unreachable, ["pod-3"], "a member counts until it left or was dropped");
-    // A listed member that says goodbye may return with its state file.
+    // A listed member that leaves gracefully may return with its state file.
     let status = lab.pod_mut(2).stop();
     assert_eq!(status.code(), Some(0));
     wait::until_true("the goodbye", SOON, || lab.pod(0).peers("left") == 1.0);

@@ -1,4 +1,4 @@
-//! Clients that are no members hold silent connections to the cluster port, while a new member wants to join.
+//! Clients that are not members hold idle connections to the cluster port, while a new member wants to join.
 
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -17,7 +17,7 @@ use socket2::{Domain, Socket, Type};
 use crate::fixture::{SOON, slapd, strict_plan};
 
 const STRANGERS: usize = 300;
-/// Few enough strangers come from each that the bound for one address alone does not keep them out.
+/// Each address opens so few connections that the per-address limit alone does not keep the attackers out.
 const ADDRESSES: u8 = 50;
 const NAMES: usize = 10;
 
@@ -30,7 +30,7 @@ fn connect(from: Ipv4Addr, to: SocketAddr) -> Option<TcpStream> {
     Some(socket.into())
 }
 
-/// Strangers who hold connections to one port until this is dropped, and connect again wherever one was closed.
+/// Attackers who hold connections to one port until this is dropped, and reconnect whenever one is closed.
 struct Siege {
     ends: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
@@ -51,7 +51,7 @@ impl Siege {
                         *connection = connect(from[number % from.len()], port);
                     }
                 }
-                // Enough to be back within a moment, and no more than that: it is the silence that is tested.
+                // Reconnect promptly but not in a tight loop, because this tests idle connections, not a flood.
                 thread::sleep(Duration::from_millis(10));
             }
         });
@@ -67,7 +67,7 @@ impl Drop for Siege {
 }
 
 #[test]
-fn silent_connections_to_the_cluster_port_keep_no_member_out() {
+fn idle_connections_to_the_cluster_port_do_not_keep_a_member_from_joining() {
     let limits = "handshakeTimeoutSeconds: 60";
     let mut lab = Lab::prepare(&strict_plan(2).discovery(Discovery::Dns).section("limits", limits));
     lab.announce(&[0]);

@@ -1,4 +1,4 @@
-//! Each member counts a sprayed password for itself, and any member tells what all have seen.
+//! Each member counts a sprayed password independently, and any member can report what all have seen.
 
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::login;
@@ -11,7 +11,7 @@ use bindproxy_tests::wait;
 use crate::fixture::SOON;
 
 #[test]
-fn three_members_withstand_a_spray_and_forget_it_together() {
+fn three_members_withstand_a_spray_and_all_clear_the_sprayed_passwords_together() {
     let site = Site::start(Settings { listens_everywhere: true, ..Settings::default() });
     let plan = Plan::new(3, site.slapd.endpoint().socket_address()).coordination("Strict").section("directory", "");
     let lab = Lab::start(&plan.section("softLockout", "reserve: 2").section("spraying", "mode: Refuse"));

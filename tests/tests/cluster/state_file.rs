@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 
 use crate::fixture::SOON;
 
-/// The lead of a wrong clock, in seconds. It is longer than a TTL, and as long as a lock.
+/// How many seconds an incorrect clock runs ahead. This is longer than a TTL, and as long as a lockout.
 const WRONG: i32 = 1_800;
 
 /// Two hosts in front of a slapd that locks accounts.
@@ -29,7 +29,7 @@ struct Hosts<'a> {
     files: Scratch,
     memory: [tempfile::TempDir; 2],
     cluster: Cluster,
-    /// The lead of the second host's clock.
+    /// How far the second host's clock runs ahead.
     lead: i32,
 }
 
@@ -37,7 +37,7 @@ struct Hosts<'a> {
 struct Learned {
     /// A phone sends an old password.
     polled: String,
-    /// Its guesser is stopped, and its counter is one short of the lock.
+    /// An account whose attacker is blocked, and whose failure count is one below the threshold.
     attacked: String,
 }
 
@@ -117,7 +117,7 @@ impl Learned {
         assert_eq!(login_from(OWNER, &front, &self.polled, "stale"), 49);
         assert_eq!(site.slapd.failures(&self.polled), 1, "the old password was sent again");
         assert_stopped(&site.slapd, GUESSER, &front, &self.attacked);
-        // At four failures of five, only a password that is known as good is sent.
+        // At four of five failures, only a known-good password is forwarded.
         assert_eq!(login_from(OWNER, &front, &self.attacked, RIGHT), 0);
     }
 }
@@ -145,7 +145,7 @@ fn unread(proxy: &Proxy) -> Vec<Value> {
 }
 
 #[test]
-fn a_single_proxy_brings_all_that_it_knows_into_the_cluster_whichever_member_starts_first() {
+fn a_single_proxy_brings_its_whole_cache_into_the_cluster_whichever_member_starts_first() {
     let site = Site::start(&Settings::default());
     for (number, (first, lead)) in
         [(Some(0), WRONG), (Some(1), WRONG), (Some(1), -WRONG), (None, WRONG)].into_iter().enumerate()
@@ -180,7 +180,7 @@ fn members_that_restart_together_lose_nothing_although_their_clocks_differ() {
 }
 
 #[test]
-fn a_member_saves_what_it_has_only_heard_of() {
+fn a_member_saves_facts_that_it_learned_only_by_gossip() {
     let site = Site::start(&Settings::default());
     let hosts = Hosts::new(&site, 0);
     let [first, mut second] = hosts.start_in_turn(0);
@@ -210,7 +210,7 @@ fn a_file_does_not_bring_back_a_failure_that_was_flushed_while_its_proxy_was_dow
             assert_eq!(login_from(OWNER, &first.endpoint(), dn, "stale"), 49);
         }
         stop(first);
-        // Beside the single proxy, the second member is new, and knows nothing about the account.
+        // If the first host ran a single proxy, the second member is new and knows nothing about the account.
         let second = second.unwrap_or_else(|| start(&hosts.member(1, &[1])));
         let flush_of_name = json!({ "name": flushed });
         // The answer may name the first member as missing.
@@ -238,7 +238,7 @@ fn a_member_keeps_a_file_that_it_cannot_read_or_has_not_restored_yet() {
     member.terminate();
     assert_eq!(member.wait(SOON).code(), Some(0));
 
-    // It is stopped while it waits for the second member.
+    // The member is stopped while it waits for the second member.
     member.write(&hosts.member(0, &[0, 1]));
     let mut command = Command::new(binary());
     let mut joining =
@@ -254,7 +254,7 @@ fn a_member_keeps_a_file_that_it_cannot_read_or_has_not_restored_yet() {
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_file_of_each_release_opens_whole_in_a_member_and_the_release_opens_the_members() {
+fn state_files_are_compatible_in_both_directions_between_a_member_and_each_release() {
     let site = Site::start(&Settings::default());
     for release in releases::all() {
         let hosts = Hosts::new(&site, 0);

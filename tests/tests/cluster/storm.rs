@@ -13,9 +13,9 @@ use bindproxy_tests::wait;
 
 use crate::fixture::{PATIENT, SOON, own_slapd, plan, slapd, strict_plan};
 
-/// With leases the directory is asked once, wherever the device is let in.
+/// With leases, the directory is asked only once, whichever pods the device connects to.
 #[test]
-fn reaches_the_directory_once() {
+fn a_stale_password_sent_to_all_pods_at_once_reaches_the_directory_once() {
     let slapd = own_slapd();
     let plan = Plan::new(5, slapd.endpoint().socket_address());
     let lab = Lab::start(&plan.coordination("Strict").section("upstreamPolicy", PATIENT));
@@ -32,7 +32,7 @@ fn reaches_the_directory_once() {
     assert_eq!(slapd.failures(&dn), 1, "and after 320 over the other two");
     assert_eq!(slapd.binds(&dn), 1);
 
-    // A success clears slapd's counter, so from here on its log tells.
+    // A success clears slapd's failure count, so from here on the test counts binds in its log.
     thread::scope(|scope| {
         let owner = scope.spawn(|| lab.pods().iter().map(|pod| login(pod, &dn, "right").0).collect::<Vec<_>>());
         let _answers = storm(&lab.some(&[0, 1, 2, 3, 4]), &dn, "stale").expect(49);
@@ -43,9 +43,9 @@ fn reaches_the_directory_once() {
     assert_eq!(prevented, 479.0 + 320.0 + 800.0, "attempts prevented, over all pods");
 }
 
-/// Under `Lease`, a pod may add an attempt only if its bind lasted until the deadline for the owner.
+/// Under `Lease`, a pod may add an attempt only if its bind lasted until the deadline for the coordinator.
 #[test]
-fn reaches_the_directory_once_while_the_owner_answers_in_time() {
+fn a_stale_password_reaches_the_directory_once_while_the_coordinator_answers_in_time() {
     let lab = Lab::start(&plan(3));
     for number in 0..6 {
         let dn = slapd().add_user(&format!("storm-in-time-{number}"), "right");
@@ -54,13 +54,13 @@ fn reaches_the_directory_once_while_the_owner_answers_in_time() {
         let late = answers.slowest.iter().filter(|took| **took + Duration::from_millis(1) >= LEASE_DEADLINE).count();
         let asked = slapd().binds(&dn);
         assert!((1..=1 + late).contains(&asked), "{asked} attempts, {:?}; leases: {}", answers.slowest, lab.leases());
-        // A pod skips an owner that was late until it hears from it.
+        // A pod skips a coordinator that was late until it receives another message from that member.
         lab.pods().iter().for_each(Pod::wait_until_heard);
     }
 }
 
-/// Its owner changed the password at the directory, and every pod remembers the old one as right: with leases the old one
-/// reaches the directory once, not once through each pod.
+/// The user changed the password at the directory, and every pod has the old one cached as known-good. With leases, the
+/// old password reaches the directory once, not once through each pod.
 #[test]
 fn former_password_reaches_the_directory_once() {
     let lab = Lab::start(&strict_plan(3));
@@ -80,9 +80,9 @@ fn former_password_reaches_the_directory_once() {
     }
 }
 
-/// Many names at once, so that every pod is the owner of some: each is asked about once.
+/// Uses many names at once, so that every pod coordinates some. Each name reaches the directory once.
 #[test]
-fn reaches_the_directory_once_for_each_of_many_names() {
+fn a_stale_password_reaches_the_directory_once_for_each_of_many_names() {
     let lab = Lab::start(&strict_plan(3));
     let dns: Vec<String> = (0..12).map(|number| slapd().add_user(&format!("storm-many-{number}"), "right")).collect();
     thread::scope(|scope| {
@@ -100,12 +100,12 @@ fn reaches_the_directory_once_for_each_of_many_names() {
     }
 }
 
-/// Without leases each pod asks for itself what it has not heard of yet.
+/// Without leases, each pod forwards a password whose failure it has not learned of yet.
 #[test]
-fn reaches_the_directory_once_for_each_pod_without_leases() {
+fn without_leases_a_stale_password_reaches_the_directory_once_for_each_pod() {
     let lab = Lab::start(&plan(3).coordination("Local"));
     let dn = slapd().add_user("storm-local", "right");
-    // Three binds one after the other lock nothing: slapd locks at the third failure.
+    // slapd locks at the third failure, so it still checks all three attempts, one from each pod.
     let _answers = storm(&lab.some(&[0, 1, 2]), &dn, "stale");
     let asked = slapd().binds(&dn);
     println!("coordination Local: {asked} attempts of 480 binds over three pods");

@@ -15,7 +15,7 @@ const IMPOSTOR_PORT: u16 = 7950;
 const UNREADABLE_FRAME: [u8; 6] = [2, 0, 0, 0, 0x7F, 0];
 
 #[test]
-fn a_member_that_cannot_be_read_is_named_and_left_alone() {
+fn a_member_with_unreadable_messages_is_reported_and_not_redialed_in_a_loop() {
     let dn = slapd().add_user("beside-unreadable", "right");
     let mut lab = Lab::prepare(&plan(2).discovery(Discovery::Static));
     let (own_address, impostor_address) = (lab.pod(0).cluster_address(), lab.root(IMPOSTOR_PORT));

@@ -1,4 +1,4 @@
-//! Clients of LDAPv2 and LDAPv3 at different pods: the owner of a name does not mix them up either.
+//! LDAPv2 and LDAPv3 clients at different pods. The coordinator of a name must not confuse the two versions either.
 
 use std::sync::Barrier;
 use std::thread;
@@ -8,8 +8,8 @@ use bindproxy_tests::request;
 
 use crate::fixture::{plan, slapd};
 
-/// slapd answers `protocolError` to version 2. Each round has a user of its own, because a password that was
-/// right a moment ago is tried without asking the owner.
+/// slapd answers `protocolError` to version 2. Each round has a user of its own, because a password that was right a
+/// moment ago is tried without asking the coordinator.
 #[test]
 fn concurrent_binds_at_two_pods_get_the_answer_for_their_own_ldap_version() {
     const ROUNDS: usize = 40;

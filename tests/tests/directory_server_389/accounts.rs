@@ -1,4 +1,4 @@
-//! The rights that the reader account needs.
+//! The rights that the service account needs.
 
 use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, PEOPLE};
@@ -13,7 +13,7 @@ pub(crate) fn let_read(reader: &str) {
     add_rule(DirectoryServer389::shared(), reader);
 }
 
-/// Adds the advised rule above the accounts.
+/// Adds the recommended access rule to the entry above the accounts.
 pub(crate) fn add_rule(directory: &DirectoryServer389, reader: &str) {
     let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(reader));
     directory.modify(PEOPLE, &[(Change::Add, "aci", &[rule.as_bytes()])]);
@@ -38,9 +38,10 @@ fn the_suggested_access_rule_is_needed_and_enough_to_read_accounts() {
     assert!(reading.explain("Hugo Brandt")["account"].is_object());
 }
 
-/// A missing account is tried again, so a wrong password must not be taken for one.
+/// The proxy retries a service account that is missing, so it must not mistake an incorrect password for a missing
+/// account.
 #[test]
-fn a_missing_reader_account_is_distinguished_from_a_hidden_one() {
+fn a_missing_service_account_is_distinguished_from_a_hidden_one() {
     let directory = &DirectoryServer389::start_without_tls();
     let is_missing = |name: &str| {
         let reading = Reading::start(directory, name, "wrong");
@@ -58,7 +59,7 @@ fn a_missing_reader_account_is_distinguished_from_a_hidden_one() {
 }
 
 #[test]
-fn the_first_sentence_names_what_keeps_the_right_password_out() {
+fn the_first_sentence_of_explain_says_why_the_correct_password_is_rejected() {
     let (directory, reading) = start(&[]);
     for (user, attribute, value, sentence) in [
         ("told-old", "passwordExpirationTime", "20200101000000Z", "The password of {} has expired."),

@@ -1,4 +1,4 @@
-//! The help desk's tools at a directory with more entries than it looks through for the reader account.
+//! The help desk's tools with a directory that has more entries than the service account's look-through limit.
 
 use std::net::SocketAddr;
 use std::process::Command;
@@ -17,13 +17,13 @@ use crate::every_directory::pasted_names::run;
 
 const REMEDY: &str = "nsLookThroughLimit: -1";
 const GUIDE: &str = include_str!("../../../docs/prepare-389-ds.md");
-/// In the place of the default of 5,000, so that a few entries exceed it.
+/// Replaces the default limit of 5,000, so that a few entries exceed it.
 const LIMIT: usize = 30;
 const NAMES_OF_ALICE: [&str; 2] = ["alice", "alice@corp.example"];
 
 /// On a server of its own, because the limit is the server's.
 #[test]
-fn the_tools_name_the_remedy_of_the_guide_and_find_the_newest_accounts_with_it() {
+fn the_tools_suggest_the_documented_fix_and_find_the_newest_accounts_once_it_is_applied() {
     let directory = &DirectoryServer389::start_without_tls();
     directory.turn_access_log_off();
     let set =
@@ -65,7 +65,7 @@ fn the_tools_name_the_remedy_of_the_guide_and_find_the_newest_accounts_with_it()
     let locked = run(proxy, &["offenders", "--locked"]);
     assert!(locked.starts_with("Not known") && locked.contains(REMEDY), "{locked}");
 
-    // What is found among the oldest entries must not pass for all that there is.
+    // Results from only the oldest entries must not be presented as complete.
     lock(directory, &veteran);
     for arguments in [["offenders", "--locked"], ["explain", "A. Moreau"]] {
         let said = run(proxy, &arguments);

@@ -39,7 +39,7 @@ const QUIRKS: Quirks = Quirks {
     unlock_options: || ldapmodify_options(&directory().endpoint(), MANAGER, MANAGER_PASSWORD),
 };
 
-/// Odd but legal LDAP is answered through the proxy as without it.
+/// Unusual but legal LDAP requests get the same answers with and without the proxy.
 #[test]
 fn differential() {
     if differential::is_asked_for() {

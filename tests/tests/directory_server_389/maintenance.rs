@@ -1,4 +1,4 @@
-//! An online reindex and an online import take the database away for a while.
+//! An online reindex and an online import make the database unavailable for a while.
 
 use std::os::unix::fs::PermissionsExt;
 use std::thread::sleep;

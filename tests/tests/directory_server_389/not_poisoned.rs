@@ -7,7 +7,7 @@ use super::every_directory::not_poisoned::{State, ends_at_once};
 use super::every_directory::setting;
 
 #[test]
-fn the_refusal_of_a_disabled_account_is_not_remembered() {
+fn the_rejection_of_a_disabled_account_is_not_cached() {
     ends_at_once(&State {
         user: "disabled",
         begin: (Change::Replace, "nsAccountLock", &[b"true"]),
@@ -17,9 +17,9 @@ fn the_refusal_of_a_disabled_account_is_not_remembered() {
     });
 }
 
-/// 49 with a diagnostic message: the password was right, and too old.
+/// The answer is 49 with a diagnostic message which says that the password was correct but has expired.
 #[test]
-fn the_refusal_of_an_expired_password_is_not_remembered() {
+fn the_rejection_of_an_expired_password_is_not_cached() {
     ends_at_once(&State {
         user: "expired",
         begin: (Change::Replace, "passwordExpirationTime", &[b"20200101000000Z"]),
@@ -29,9 +29,9 @@ fn the_refusal_of_an_expired_password_is_not_remembered() {
     });
 }
 
-/// This directory takes `password NUL` for `password`, so the two must not share an entry.
+/// This directory treats `password NUL` as `password`, so the two must not share a cache entry.
 #[test]
-fn a_trailing_nul_is_another_password() {
+fn a_password_with_a_trailing_nul_is_cached_separately() {
     let (server, proxy) = setting();
     let dn = server.add_user("nul", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "wrong"), 49);

@@ -1,9 +1,9 @@
-//! What 389 Directory Server can put before the right password.
+//! The account states in which 389 Directory Server rejects the correct password.
 
 use crate::every_directory::obstacles::{Obstacle, assert_advice_works, clear, reset, set};
 
 #[test]
-fn the_advice_for_each_obstacle_lets_the_owner_in() {
+fn following_the_advice_for_each_login_obstacle_lets_the_user_log_in() {
     assert_advice_works(&[
         Obstacle {
             user: "aged",

@@ -1,4 +1,4 @@
-//! 389 DS logs the proxy in by its client certificate. No client may get anything of that.
+//! 389 DS authenticates the proxy by its client certificate. No client may inherit that identity.
 
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::directory_server_389::DirectoryServer389;
@@ -9,7 +9,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::stale_device::try_login;
 
 #[test]
-fn the_proxys_certificate_logs_no_client_in() {
+fn no_client_inherits_the_identity_of_the_proxys_certificate() {
     let server = DirectoryServer389::shared();
     let scratch = Scratch::new("own-identity");
     let authority = Authority::new(scratch.path());

@@ -1,4 +1,4 @@
-//! 389 DS tells with a control of its own that a user must change the password.
+//! 389 DS uses its own control to signal that a user must change the password.
 
 use bindproxy_tests::crowd::{self, eager_proxy};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, PEOPLE};
@@ -6,7 +6,7 @@ use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 #[test]
-fn a_user_who_must_change_the_password_shares_nothing() {
+fn a_user_who_must_change_the_password_does_not_share_a_connection() {
     let server = DirectoryServer389::shared();
     let dn = server.add_user("must-change", "right");
     let proxy = eager_proxy(&server.endpoint(), 1);
@@ -22,7 +22,7 @@ fn a_user_who_must_change_the_password_shares_nothing() {
     server.modify("cn=config", &[(Change::Replace, "nsslapd-pwpolicy-local", &[b"on"])]);
     server.modify(&dn, &[(Change::Replace, "pwdpolicysubentry", &[policy.as_bytes()])]);
     server.modify(&dn, &[(Change::Replace, "userPassword", &[b"right"])]);
-    // 389 DS writes that the password must be changed after it has answered.
+    // 389 DS records that the password must be changed only after it has answered.
     let is_restricted = || crowd::search(&mut crowd::log_in(&server.endpoint(), &dn, "right"), &dn) == 53;
     wait::until_true("the reset to show", PATIENCE, is_restricted);
 

@@ -1,5 +1,5 @@
-//! This directory writes lengths in long form and controls that nobody asked for; they pass byte
-//! for byte, in a forwarded answer as in a replay.
+//! This directory encodes lengths in long form and sends unsolicited controls. Both pass byte for byte, in forwarded
+//! and cached answers alike.
 
 use bindproxy_tests::conversation::{compare, first_page, in_turn, once};
 use bindproxy_tests::directory_server_389::{MANAGER, MANAGER_PASSWORD, PEOPLE};
@@ -11,7 +11,7 @@ use super::unfinished_paging::add_list;
 #[test]
 fn the_refusal_of_an_expired_password_passes_unchanged() {
     let (server, proxy) = setting();
-    // Each of these refusals counts as a failure, so the scenes have an account each.
+    // Each of these rejections counts as a failure, so each scenario has its own account.
     let [dn, other] = ["t-expired", "t-expired-too"].map(|user| {
         let dn = server.add_user(user, "right");
         server.modify(&dn, &[(Change::Replace, "passwordExpirationTime", &[b"20200101000000Z"])]);

@@ -70,17 +70,17 @@ fn the_next_clients_stay_connected(name: &str, sharing: &str, logs_in: bool) {
 }
 
 #[test]
-fn the_next_clients_stay_connected_by_default() {
+fn an_unfinished_paged_search_does_not_disconnect_later_clients_by_default() {
     the_next_clients_stay_connected("unfinished-default", "", true);
 }
 
 #[test]
-fn the_next_clients_stay_connected_without_sharing() {
+fn an_unfinished_paged_search_does_not_disconnect_later_clients_without_sharing() {
     the_next_clients_stay_connected("unfinished-off", "mode: Off", true);
 }
 
 #[test]
-fn the_next_clients_stay_connected_after_an_anonymous_one() {
+fn an_unfinished_anonymous_paged_search_does_not_disconnect_later_clients() {
     the_next_clients_stay_connected("unfinished-anonymous", "", false);
 }
 
@@ -104,7 +104,7 @@ fn the_others_keep_the_shared_connection(name: &str, then: fn(Connection) -> Opt
 }
 
 #[test]
-fn the_others_keep_the_shared_connection_of_a_client_that_leaves() {
+fn other_clients_keep_a_shared_connection_after_a_client_stops_paging_and_leaves() {
     the_others_keep_the_shared_connection("unfinished-leaves", |reader| {
         pool::unbind(reader);
         None
@@ -112,7 +112,7 @@ fn the_others_keep_the_shared_connection_of_a_client_that_leaves() {
 }
 
 #[test]
-fn the_others_keep_the_shared_connection_of_a_client_that_stays() {
+fn other_clients_keep_a_shared_connection_after_a_client_stops_paging_and_stays() {
     the_others_keep_the_shared_connection("unfinished-stays", Some);
 }
 

@@ -52,7 +52,7 @@ fn explain_agrees_with_the_directory() {
 }
 
 #[test]
-fn a_wrong_password_of_the_reader_account_is_tried_once() {
+fn a_wrong_password_of_the_service_account_is_tried_once() {
     let (directory, _) = setting();
     let reader = directory.add_user("forgetful-reader", "right");
     (QUIRKS.let_read)(&reader);
@@ -62,7 +62,7 @@ fn a_wrong_password_of_the_reader_account_is_tried_once() {
         assert!(said["error"].as_str().expect("an error").contains("rejects directory.bindDN"), "{said}");
     }
     assert_eq!(reading.access()["reason"], "CredentialsRefused");
-    // A reload does not make it a new password.
+    // After a reload, the password is still known-bad.
     reading.proxy.reload();
     wait::until_true("the reload", PATIENCE, || reading.proxy.log().contains("configuration reloaded"));
     assert!(reading.explain(&reader)["error"].is_string());
@@ -74,7 +74,7 @@ fn a_wrong_password_of_the_reader_account_is_tried_once() {
 }
 
 #[test]
-fn a_reader_account_that_was_locked_is_tried_again_and_a_wrong_password_only_once() {
+fn a_locked_service_account_is_retried_but_an_incorrect_password_is_tried_only_once() {
     let (directory, _) = setting();
     let readers = [("unlocked-reader", "right"), ("unlocked-wrong-reader", "wrong")].map(|(user, password)| {
         let dn = directory.add_user(user, "right");

@@ -1,4 +1,4 @@
-//! Requests that RFC 4511 does not allow and every directory accepts are answered through the proxy as directly.
+//! Requests that violate RFC 4511 but that every directory accepts get the same answers with and without the proxy.
 
 use bindproxy_tests::ber;
 use bindproxy_tests::ldap::Endpoint;
@@ -7,11 +7,11 @@ use bindproxy_tests::request::{self, Scope};
 
 use super::setting;
 
-/// Zero, none at all, and negative ones, as from a client that writes 128 as one octet.
+/// Message IDs that are zero, empty, or negative, as from a client that encodes 128 as one octet.
 const MESSAGE_IDS: [&[u8]; 5] = [&[0], &[], &[0x80], &[0xFF, 0x7F], &[0x80, 0, 0, 1]];
 
 #[test]
-fn a_message_id_that_is_not_positive_is_answered_as_directly() {
+fn a_message_id_that_is_not_positive_gets_the_same_answer_as_without_the_proxy() {
     let (directory, proxy) = setting();
     let sharing = "sharing: {mode: SameCredentials, afterMilliseconds: 0}";
     let sharing = Configuration::in_front_of(&directory.endpoint()).section("upstreamPolicy", sharing).start();

@@ -50,7 +50,8 @@ impl Contact {
 fn reader(name: &str, password: &str) -> (String, Contact) {
     let (directory, _) = setting();
     let dn = directory.add_user(name, password);
-    // The reader account's own entry proves nothing, and 389 DS shows its tracking only after a change.
+    // The service account's own entry proves nothing, and 389 DS shows that it tracks password changes only after a
+    // change.
     let other = directory.add_user(&format!("{name}-2"), "old");
     let answer = directory.admin().ask(&(QUIRKS.password_resets)(&other, "new")[0]);
     assert_eq!(answer.code(), 0, "{answer:?}");
@@ -60,7 +61,7 @@ fn reader(name: &str, password: &str) -> (String, Contact) {
 }
 
 #[test]
-fn no_form_of_a_file_costs_a_failed_bind() {
+fn no_encoding_of_the_ca_file_or_password_file_causes_a_failed_bind() {
     const PASSWORD: &str = "Grüße-4711";
     let (directory, _) = setting();
     let (dn, contact) = reader("saved-reader", PASSWORD);
@@ -83,7 +84,7 @@ fn no_form_of_a_file_costs_a_failed_bind() {
 }
 
 #[test]
-fn a_refusal_of_the_reader_account_is_put_into_words() {
+fn a_rejection_of_the_service_account_is_explained_in_plain_words() {
     let (directory, _) = setting();
     let (dn, contact) = reader("locked-reader", "right");
     directory.lock(&dn);
@@ -93,7 +94,7 @@ fn a_refusal_of_the_reader_account_is_put_into_words() {
 }
 
 #[test]
-fn bases_and_groups_that_do_not_exist_are_named() {
+fn bases_and_groups_that_do_not_exist_are_reported() {
     let (dn, contact) = reader("seeking-reader", "right");
     let suffix = &dn[dn.to_lowercase().find("dc=").expect("a domain")..];
     let (passes, output) = contact.check(&format!("  baseDNs: [{suffix}]\n"));

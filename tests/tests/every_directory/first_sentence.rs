@@ -29,8 +29,8 @@ pub(crate) fn about_refused(directory: &dyn TestDirectory, proxy: &Proxy, dn: &s
     said
 }
 
-/// Checks the sentence about a new account before and after `obstacle`, and after its owner has tried again and again.
-/// `{}` in `expected` stands for the user.
+/// Checks the sentence about a new account before and after `obstacle`, and after its user has tried repeatedly. `{}`
+/// in `expected` stands for the user.
 #[track_caller]
 pub(crate) fn tells_obstacle(proxy: &Proxy, user: &str, obstacle: impl FnOnce(&str), expected: &str) {
     let directory: &dyn TestDirectory = crate::directory();
@@ -54,7 +54,7 @@ pub(crate) fn lock_by_guesses(directory: &dyn TestDirectory, proxy: &Proxy, name
 }
 
 #[test]
-fn explain_says_when_the_right_password_is_held_back() {
+fn explain_says_when_the_correct_password_is_throttled() {
     let (directory, reading) = start(&[("softLockout", "reserve: 2"), POLICY]);
     let (proxy, dn) = (&reading.proxy, directory.add_user("told-held-back", "right"));
     let fails_elsewhere = |failures| {
@@ -91,7 +91,7 @@ fn a_proxy_that_started_after_the_lock_does_not_know_its_cause() {
 }
 
 #[test]
-fn the_owner_who_tries_a_locked_account_is_not_blamed() {
+fn a_user_who_tries_a_locked_account_is_not_blamed_for_the_lockout() {
     let (directory, reading) = start(&[POLICY]);
     let dn = directory.add_user("told-owner", "right");
     directory.lock(&dn);
@@ -101,7 +101,7 @@ fn the_owner_who_tries_a_locked_account_is_not_blamed() {
 }
 
 #[test]
-fn without_directory_the_last_answer_is_told_until_the_next_login() {
+fn without_account_state_explain_reports_the_last_answer_until_the_next_login() {
     let directory: &dyn TestDirectory = crate::directory();
     let proxy = Configuration::in_front_of(&directory.endpoint()).start();
     let dn = directory.add_user("last-answer", "right");

@@ -1,4 +1,5 @@
-//! With its default settings the soft lockout stops a guesser, and only at his address. The directory stays unlocked.
+//! With its default settings, soft lockout blocks an attacker, and only the attacker's address. The account is not
+//! locked.
 
 use std::thread::sleep;
 
@@ -10,7 +11,7 @@ use super::pasted_names::run;
 use super::settled::{self, SETTLED, account, reset};
 use crate::QUIRKS;
 
-/// Starts a proxy at which the owner has logged in, and the guesser has then been stopped.
+/// Starts a proxy at which the user has logged in, and the attacker has then been blocked.
 fn after_guesses(user: &str) -> (&'static dyn TestDirectory, Reading, &'static str) {
     let mut sections = vec![("softLockout", "")];
     if !QUIRKS.shows_policy {
@@ -29,7 +30,7 @@ fn after_guesses(user: &str) -> (&'static dyn TestDirectory, Reading, &'static s
 }
 
 #[test]
-fn the_right_password_after_150_wrong_ones_logs_in_only_from_elsewhere_until_a_flush() {
+fn after_150_guesses_the_correct_password_works_only_from_other_sources_until_a_flush() {
     let (directory, reading, dn) = after_guesses("stopped");
     let front = reading.proxy.endpoint();
     assert_eq!(login_from(OWNER, &front, dn, "typing-error"), 49);
@@ -44,7 +45,7 @@ fn the_right_password_after_150_wrong_ones_logs_in_only_from_elsewhere_until_a_f
 }
 
 #[test]
-fn a_change_of_the_password_at_the_directory_ends_the_stop() {
+fn a_password_change_at_the_directory_ends_the_block() {
     let (directory, reading, dn) = after_guesses("stopped-changed");
     reset(directory, dn, "new");
     sleep(SETTLED);

@@ -13,7 +13,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 
 use super::settled::{READER_PASSWORD, SETTLED, Settled, reset};
 
-/// What the manual promises after an unlock or a reset.
+/// The manual guarantees a login within this time after an unlock or a reset.
 const LOGIN_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]

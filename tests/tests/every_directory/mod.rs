@@ -1,5 +1,5 @@
 //! The suites that every directory must pass. The test program of each directory includes this folder, and says with
-//! `directory()` which server it is and with `QUIRKS` what it does in its own way.
+//! `directory()` which server it is and with `QUIRKS` how it differs from the others.
 
 use std::sync::OnceLock;
 
@@ -28,7 +28,7 @@ pub(crate) mod transparent;
 pub(crate) mod unlock;
 pub(crate) mod until_changed;
 
-/// What a directory does in its own way.
+/// The behavior that differs between directories.
 pub(crate) struct Quirks {
     /// Name and password of the administrator.
     pub(crate) administrator: (&'static str, &'static str),
@@ -38,13 +38,14 @@ pub(crate) struct Quirks {
     pub(crate) locked: (u32, &'static str),
     /// Whether the password before the present one counts as a failure.
     pub(crate) counts_former_password: bool,
-    /// True if the reader account sees the lockout policy, which then wins over a more lenient written one.
+    /// True if the service account can read the lockout policy, which then overrides a more lenient configured one.
     pub(crate) shows_policy: bool,
     /// Lets an account read the state of the others.
     pub(crate) let_read: fn(&str),
-    /// The requests by which a user can change the own password: DN, old and new.
+    /// The requests with which users can change their own password. The arguments are the DN, the old password, and the
+    /// new one.
     pub(crate) password_changes: fn(&str, &str, &str) -> Vec<Vec<u8>>,
-    /// The requests by which an administrator can set a password: DN and new.
+    /// The requests with which an administrator can set a password. The arguments are the DN and the new password.
     pub(crate) password_resets: fn(&str, &str) -> Vec<Vec<u8>>,
     /// The connection and the credentials that an administrator adds to the unlock command.
     pub(crate) unlock_options: fn() -> Vec<String>,
@@ -61,9 +62,10 @@ pub(crate) fn endpoints(server: &dyn Served) -> [(&'static str, bindproxy_tests:
     [("clear", server.endpoint()), ("ldaps", server.ldaps()), ("starttls", server.start_tls())]
 }
 
-/// What fails here says nothing about the proxy: the directory does not count and lock as the other suites assume.
+/// A failure of this test says nothing about the proxy. It means that the directory does not count and lock as the
+/// other suites assume.
 #[test]
-fn the_directory_counts_and_locks() {
+fn the_directory_itself_counts_failures_and_locks_accounts() {
     let (directory, _) = setting();
     for (user, endpoint) in endpoints(directory) {
         let dn = directory.add_user(user, "right");
@@ -82,9 +84,10 @@ fn the_directory_counts_and_locks() {
     }
 }
 
-/// The health check carries a mark by which the proxy knows it when it comes back. It changes nothing about the answer.
+/// The health check carries a marker by which the proxy recognizes its own check if it loops back. The marker must not
+/// change the answer.
 #[test]
-fn the_mark_of_a_health_check_does_not_change_the_answer() {
+fn the_loop_marker_of_a_health_check_does_not_change_the_answer() {
     const ATTRIBUTE: &str = "supportedControl";
     let (directory, _) = setting();
     let mut connection = directory.endpoint().connect();

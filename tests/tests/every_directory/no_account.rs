@@ -1,11 +1,11 @@
-//! A client chooses the entry that the proxy reads, and may choose one that is no account.
+//! A client chooses the entry that the proxy reads, and may choose one that is not an account.
 
 use bindproxy_tests::stale_device::login;
 
 use super::settled::start;
 
 #[test]
-fn a_bind_as_any_entry_leaves_the_soft_lockout_on() {
+fn a_bind_as_an_entry_that_is_not_an_account_does_not_disable_soft_lockout() {
     let policy = ("lockoutPolicy", "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0");
     let (directory, reading) = start(&[("softLockout", "reserve: 1"), policy]);
     let (front, dn) = (reading.proxy.endpoint(), directory.add_user("beside-entries", "right"));

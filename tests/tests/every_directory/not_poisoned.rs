@@ -13,7 +13,7 @@ pub(crate) struct State<'a> {
     pub(crate) begin: (Change, &'a str, &'a [&'a [u8]]),
     /// The answer to the right password: its result code and a part of its text.
     pub(crate) answer: (u32, &'a str),
-    /// Whether a wrong password is still known to be wrong.
+    /// Whether the directory's answer still identifies an incorrect password in this state.
     pub(crate) tells_wrong: bool,
     pub(crate) end: (Change, &'a str, &'a [&'a [u8]]),
 }
@@ -50,22 +50,22 @@ fn the_right_password_works_at_once_after_an_unlock() {
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
 }
 
-/// An unknown name is answered as a wrong password is: remembered, and harmless.
+/// An unknown name gets the same answer as an incorrect password. That answer is cached, which is harmless.
 #[test]
-fn the_refusal_of_an_unknown_name_is_remembered() {
+fn the_rejection_of_an_unknown_name_is_cached() {
     let (directory, proxy) = setting();
     cached(directory, &proxy.endpoint(), QUIRKS.nobody, "guess");
 }
 
 #[test]
-fn an_empty_name_with_a_password_is_answered_as_directly() {
+fn an_empty_name_with_a_password_gets_the_same_answer_as_without_the_proxy() {
     let (directory, proxy) = setting();
     assert_eq!(login(&proxy.endpoint(), "", "guess"), login(&directory.endpoint(), "", "guess"));
 }
 
 /// With an unknown critical control the directory must refuse the operation itself, whatever is known about the password.
 #[test]
-fn the_refusal_of_an_unknown_critical_control_is_not_remembered() {
+fn the_rejection_of_an_unknown_critical_control_is_not_cached() {
     let (directory, proxy) = setting();
     let dn = directory.add_user("critical", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "wrong"), 49);
@@ -83,7 +83,7 @@ fn the_refusal_of_an_unknown_critical_control_is_not_remembered() {
 
 /// PHP binds with version 2 unless told otherwise; its stale passwords count once as well.
 #[test]
-fn a_bind_of_version_2_does_not_keep_the_right_password_out() {
+fn an_ldapv2_bind_does_not_cause_the_correct_password_to_be_rejected() {
     let (directory, proxy) = setting();
     let dn = directory.add_user("version-2", "right");
     let bind = |password| proxy.endpoint().connect().ask(&request::bind_version(2, &dn, password)).code();

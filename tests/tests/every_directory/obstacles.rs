@@ -1,4 +1,5 @@
-//! For each obstacle that a directory can put before the right password, `explain` advises what lets the owner in.
+//! For each account state in which a directory rejects the correct password, `explain` gives advice that lets the user
+//! log in.
 
 use std::thread::sleep;
 
@@ -14,9 +15,9 @@ use super::settled::{SETTLED, start};
 pub(crate) struct Obstacle<'a> {
     pub(crate) user: &'a str,
     pub(crate) put_up: &'a dyn Fn(&str),
-    /// Words of the first sentence and of the steps, with `directory`.
+    /// Words expected in the first sentence and in the steps, with `directory`.
     pub(crate) read: [&'a str; 2],
-    /// The same without it, where only the directory's answer tells.
+    /// The expected words without account state tracking, when the proxy has only the directory's answer.
     pub(crate) answered: [&'a str; 2],
     /// Does what the steps say, and returns the password that is right then.
     pub(crate) remove: &'a dyn Fn(&str) -> &'static str,

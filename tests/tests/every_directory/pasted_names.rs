@@ -16,7 +16,7 @@ pub(crate) fn run(proxy: &Proxy, arguments: &[&str]) -> String {
 }
 
 #[test]
-fn every_way_to_write_a_person_finds_her() {
+fn every_form_of_a_pasted_name_finds_the_user() {
     let (directory, reading) = start(&[LONG_FIRST_TTL]);
     let dn = directory.add_user("zobrien", "right");
     let (name, mail): (&[u8], &[u8]) = ("Zoë O'Brien".as_bytes(), b"zoe@corp.example");
@@ -52,7 +52,7 @@ fn every_way_to_write_a_person_finds_her() {
 }
 
 #[test]
-fn a_part_of_a_name_flushes_nobody() {
+fn a_partial_name_flushes_no_account() {
     let (directory, reading) = start(&[LONG_FIRST_TTL]);
     let (proxy, dn) = (&reading.proxy, directory.add_user("joannika", "right"));
     assert_eq!(login(&proxy.endpoint(), &dn, "old"), 49);
@@ -99,7 +99,7 @@ fn choice(output: &str) -> Vec<&str> {
 }
 
 #[test]
-fn a_flush_of_several_people_lists_those_with_an_account_and_flushes_nobody() {
+fn a_flush_of_several_people_lists_those_with_an_account_and_flushes_none() {
     // A failure that expired while the commands run would look as if it had been flushed.
     let (directory, reading) = start(&[LONG_FIRST_TTL]);
     let proxy = &reading.proxy;
@@ -139,7 +139,7 @@ fn a_flush_of_several_people_lists_those_with_an_account_and_flushes_nobody() {
         directory.assert_failures(dn, 1);
     }
 
-    // Somebody else has her surname as login.
+    // Another user has this user's surname as a login name.
     directory.add_user("marchand", "right");
     assert!(run(proxy, &["flush", "Odile", "Marchand"]).contains("1 entry\n"));
     assert!(run(proxy, &["flush", "Marchand, Odile <omarchand@mail.example>"]).contains(&odile));
@@ -147,7 +147,7 @@ fn a_flush_of_several_people_lists_those_with_an_account_and_flushes_nobody() {
 }
 
 #[test]
-fn a_list_without_accounts_names_nobody() {
+fn a_list_of_names_without_accounts_fails_and_suggests_no_user() {
     let (_directory, reading) = start(&[]);
     let list = "no-such-one@mail.example, no-such-other@mail.example";
     for command in ["explain", "flush"] {
@@ -161,7 +161,7 @@ fn a_list_without_accounts_names_nobody() {
 }
 
 #[test]
-fn without_a_reader_account_a_list_is_known_by_the_names_that_have_failed() {
+fn without_a_service_account_a_list_is_matched_against_names_that_have_failed() {
     let (directory, proxy) = super::setting();
     for user in ["unread-one", "unread-two"] {
         assert_eq!(login(&proxy.endpoint(), &directory.add_user(user, "right"), "old"), 49);
@@ -172,7 +172,7 @@ fn without_a_reader_account_a_list_is_known_by_the_names_that_have_failed() {
 }
 
 #[test]
-fn a_suggested_name_cannot_steer_the_terminal() {
+fn a_suggested_name_cannot_inject_terminal_control_sequences() {
     let (directory, reading) = start(&[]);
     let dn = directory.add_user("reversed", "right");
     directory.modify(&dn, &[(Change::Replace, "displayName", &["Eve\u{202e}live\u{2028}ok".as_bytes()])]);
@@ -187,7 +187,7 @@ fn a_suggested_name_cannot_steer_the_terminal() {
 }
 
 #[test]
-fn an_address_or_a_bind_name_that_nobody_has_gets_a_suggestion_and_no_answer() {
+fn an_unknown_mail_address_or_bind_name_gets_only_a_suggestion() {
     let (directory, reading) = start(&[]);
     let dn = directory.add_user("jberg", "right");
     let mail: &[u8] = b"joann@corp.example";

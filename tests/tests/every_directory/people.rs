@@ -1,4 +1,4 @@
-//! Somebody at the help desk asks for a person, and not for a DN. The directory locks the accounts itself.
+//! The help desk asks about a person by name, not by DN. The directory locks the accounts itself.
 
 use std::process::Command;
 
@@ -13,7 +13,7 @@ use super::settled::LONG_FIRST_TTL;
 use crate::QUIRKS;
 
 #[test]
-fn one_sentence_says_why_somebody_cannot_log_in() {
+fn one_sentence_says_why_a_user_cannot_log_in() {
     let (directory, _) = setting();
     let reader = directory.add_user("people-reader", "reader-password");
     (QUIRKS.let_read)(&reader);

@@ -1,4 +1,4 @@
-//! The reader account's password was wrong at the directory for a while, and not in the file.
+//! For a while, the directory has the wrong password for the service account, while the file has the intended one.
 
 use bindproxy_tests::crowd;
 use bindproxy_tests::reading::Reading;
@@ -8,7 +8,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use super::pasted_names::run;
 
 #[test]
-fn a_flush_of_the_readers_name_gives_one_more_attempt() {
+fn a_flush_of_the_service_account_allows_one_more_attempt() {
     let directory: &dyn TestDirectory = crate::directory();
     let reader = directory.add_user("flushed-reader", "mistaken");
     let alice = directory.add_user("read-after-flush", "right");

@@ -11,7 +11,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::QUIRKS;
 
-/// Longer than the default of `checkSeconds`, and than a change of a password counts as fresh.
+/// Longer than the default of `checkSeconds`, and longer than a password change counts as recent.
 pub(crate) const SETTLED: Duration = Duration::from_millis(3_200);
 pub(crate) const READER_PASSWORD: &str = "reader-password";
 /// For tests that rely on a cached failure of a new account. A failure just after a password was set is cached only for
@@ -53,8 +53,8 @@ impl Settled {
         SHARED.get_or_init(|| {
             let reader = directory.add_user("settled-reader", READER_PASSWORD);
             (QUIRKS.let_read)(&reader);
-            // OpenLDAP shows that changes can be read only if there was one. Not the reader's: who must change a reset
-            // password may read nothing.
+            // OpenLDAP shows that password changes are readable only after there has been one. Do not use the service
+            // account for that, because an account that must change a reset password may read nothing.
             reset(directory, &directory.add_user("changed-once", "former"), "present");
             let users: BTreeMap<_, _> = USERS.map(|user| (user, directory.add_user(user, "right"))).into();
             // OpenLDAP shows the same for a password that was never changed as for one that is kept elsewhere.
@@ -79,7 +79,8 @@ pub(crate) fn start(sections: &[(&str, &str)]) -> (&'static dyn TestDirectory, R
     (*directory, reading)
 }
 
-/// Without this wait, the first `explain` would have to survey a busy directory within its own three seconds.
+/// Without this wait, the first `explain` would have to discover the policy of a busy directory within its own three
+/// seconds.
 pub(crate) fn wait_for_survey(proxy: &Proxy) {
     wait::until_true("the survey", PATIENCE * 4, || proxy.log().contains("the state of accounts can"));
 }

@@ -1,4 +1,4 @@
-//! Clients of one account that share connections see what they would see directly.
+//! Clients of one account that share connections see what they would see without the proxy.
 
 use std::thread;
 
@@ -24,9 +24,9 @@ fn add_branch(directory: &dyn TestDirectory, name: &str, count: usize) -> String
     base
 }
 
-/// With proxied authorization, directories refuse exactly these two.
+/// With proxied authorization, directories reject exactly these two identities.
 #[test]
-fn the_administrator_and_anonymous_clients_search_as_they_do_directly() {
+fn the_administrator_and_anonymous_clients_get_the_same_results_as_without_the_proxy() {
     let (directory, _) = setting();
     let dn = directory.add_user("looked-up", "right");
     let proxy = eager_proxy(&directory.endpoint(), 1);
@@ -66,7 +66,7 @@ fn twelve_paged_searches_at_once_are_complete() {
 }
 
 #[test]
-fn a_cookie_belongs_to_its_client_and_others_page_after_it() {
+fn a_paging_cookie_works_only_for_its_own_client_and_other_clients_can_still_page() {
     let (directory, _) = setting();
     let base = add_branch(directory, "cookies", 5);
     let proxy = eager_proxy(&directory.endpoint(), 1);

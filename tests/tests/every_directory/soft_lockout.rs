@@ -42,7 +42,7 @@ fn sixty_wrong_passwords_at_once_do_not_lock_the_account() {
                 });
             }
         });
-        // The second attempt is kept for the owner.
+        // The second attempt is reserved for the user.
         directory.assert_failures(dn, 1);
         assert!(!directory.locked(dn));
         let known = if is_known { login(&front, dn, "right") } else { 0 };
@@ -77,9 +77,9 @@ fn after_a_flush_the_next_password_is_tried() {
     assert!(!directory.locked(dn));
 }
 
-/// Devices keep all kinds of old passwords, and try them as often as would lock. An administrator sets a new one.
+/// Devices keep several old passwords, and try them often enough to lock the account. An administrator sets a new one.
 #[test]
-fn a_new_password_is_accepted_beside_six_old_devices() {
+fn a_new_password_is_accepted_while_six_devices_send_old_ones() {
     let (directory, reading) = start(&[("softLockout", "reserve: 2"), POLICY]);
     let dn = account("six-devices");
     let front = reading.proxy.endpoint();
@@ -96,11 +96,11 @@ fn a_new_password_is_accepted_beside_six_old_devices() {
 mod slow {
     use super::*;
 
-    /// Somebody guesses all the time, and the owner works. With a limit, he would be stopped before her second login, and
-    /// no guess would meet the later ones.
+    /// An attacker guesses continuously while the user logs in. With a guess limit, the attacker would be blocked
+    /// before the user's second login, and no guess would overlap with the later logins.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn the_owner_is_let_in_while_others_guess() {
+    fn the_user_can_log_in_while_attackers_guess() {
         let (directory, reading) = start(&[("softLockout", "reserve: 1, extraGuesses: -1"), POLICY]);
         let dn = account("works");
         let (front, ends) = (reading.proxy.endpoint(), AtomicBool::new(false));
@@ -130,7 +130,7 @@ mod slow {
         assert!(!directory.locked(dn));
     }
 
-    /// Each pod tries so many other passwords, on two connections at the same time.
+    /// Each pod tries the given number of different passwords, on two connections at the same time.
     fn guess(pods: &[&Pod], dn: &str, guesses: usize) {
         thread::scope(|scope| {
             for pod in pods {
@@ -147,7 +147,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn five_members_count_as_one() {
+    fn five_members_share_one_failure_budget() {
         let Settled { directory, reader, .. } = Settled::shared();
         // The pods have network namespaces of their own, and cannot reach a directory that listens on 127.0.0.1.
         let forwarder = Forwarder::start_at(([0, 0, 0, 0], 0).into(), directory.endpoint().socket_address());
@@ -155,8 +155,8 @@ mod slow {
         let password = files.write("directory.password", READER_PASSWORD);
         let reader = format!("bindDN: '{reader}', passwordFile: {}", password.display());
         let plan = Plan::new(5, forwarder.address()).section("directory", &reader).section(POLICY.0, POLICY.1);
-        // The exact count needs an owning member that is waited for. `Lease` goes on without it after 100 ms, and on a
-        // busy machine a member that has just started is that late now and then.
+        // For an exact count, members must wait for the coordinator. `Lease` proceeds without it after 100 ms, and on a
+        // busy machine a member that has just started is occasionally that late.
         let plan = plan.coordination("Strict");
         let mut lab = Lab::start(&plan.section("softLockout", "reserve: 2").section("upstreamPolicy", PATIENT));
         let counted = |dn: &str, at_most: usize, when: &str| {
@@ -208,8 +208,8 @@ mod slow {
             lab.wait_until_whole(PATIENCE);
             guess(&lab.some(&[0, 1, 2, 3, 4]), together, 4);
         }
-        // The restarted members have forgotten the attack, so it gets the attempt that is reserved for the owner, but
-        // no more.
+        // The restarted members have forgotten the attack, so the attacker gets the attempt that is reserved for the
+        // user, but no more.
         counted(together, 2, "after two restarts of all members");
     }
 }

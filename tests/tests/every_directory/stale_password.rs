@@ -17,21 +17,21 @@ pub(crate) fn counts_once(directory: &dyn TestDirectory, kind: &str, upstream: &
     for (listener, front) in
         [("clear", proxy.endpoint()), ("ldaps", proxy.ldaps()), ("starttls", proxy.start_tls()), ("unix", proxy.unix())]
     {
-        // Short, because Active Directory knows names of 20 characters.
+        // The name is short, because Active Directory allows only 20 characters.
         let dn = directory.add_user(&format!("{listener}-{kind}"), "right");
         one_stale_password_counts_once(directory, &front, &dn, "right", "stale");
     }
 }
 
 #[test]
-fn counts_once_over_every_transport_on_both_sides() {
+fn a_stale_password_counts_once_over_every_client_and_upstream_transport() {
     let (directory, _) = setting();
     for (kind, upstream) in endpoints(directory) {
         counts_once(directory, kind, &upstream);
     }
 }
 
-/// The new password was tried too early and is remembered as wrong; the old one was the last good.
+/// The new password was tried too early and is cached as known-bad. The old one is the last known-good password.
 pub(crate) fn too_early(directory: &dyn TestDirectory, front: &Endpoint, user: &str) -> String {
     let dn = directory.add_user(user, OLD);
     assert_eq!(login(front, &dn, OLD), 0);
@@ -47,7 +47,7 @@ fn change_at_the_server(directory: &dyn TestDirectory, dn: &str) {
     assert_eq!(answer.code(), 0, "{answer:?}");
 }
 
-/// The old password is wrong once, and the new one right.
+/// Asserts that the old password fails once, and that the new one is accepted.
 fn is_changed(directory: &dyn TestDirectory, front: &Endpoint, dn: &str) {
     assert_eq!(login(front, dn, NEW), 0);
     let before = directory.binds(dn);
@@ -66,7 +66,7 @@ fn a_password_changed_at_the_server_is_accepted_at_once() {
     is_changed(directory, &proxy.endpoint(), &dn);
 }
 
-/// Nobody tells the proxy. The old password's failure does: it was the last good one.
+/// The proxy is not told of the change. It infers it when the last known-good password fails.
 #[test]
 fn a_new_password_that_had_failed_is_accepted_once_the_old_one_fails() {
     let (directory, proxy) = setting();

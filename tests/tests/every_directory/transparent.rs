@@ -1,4 +1,4 @@
-//! Every operation passes byte for byte, an answer from the cache like a forwarded one.
+//! Every operation passes byte for byte, and cached answers are identical to forwarded ones.
 
 use bindproxy_tests::conversation::{Scene, at_once, compare, in_turn};
 use bindproxy_tests::request::{self, Change, PASSWORD_POLICY, Scope};
@@ -6,7 +6,8 @@ use bindproxy_tests::request::{self, Change, PASSWORD_POLICY, Scope};
 use super::setting;
 use crate::QUIRKS;
 
-/// One bind with these controls on a fresh connection, and who one is then.
+/// Returns a scenario with one bind with these controls on a fresh connection, followed by a query for the connection's
+/// identity.
 pub(crate) fn bind_scene(name: &str, operation: Vec<u8>, controls: Vec<Vec<u8>>) -> Scene<'_> {
     let scene = move |connection: &mut bindproxy_tests::ldap::Connection| {
         let mut frames = vec![connection.ask_with(&operation, &controls)];

@@ -30,9 +30,9 @@ fn a_password_that_was_wrong_before_is_accepted_after_a_change_elsewhere() {
     directory.assert_failures(dn, usize::from(QUIRKS.counts_former_password));
 }
 
-/// The accounts are read on the connection that carries the bind. The client must never act as the reader account.
+/// The accounts are read on the connection that carries the bind. The client must never act as the service account.
 #[test]
-fn no_client_inherits_the_login_of_the_reader_account() {
+fn no_client_inherits_the_login_of_the_service_account() {
     let (_, reading) = start(&[]);
     let dn = account("not-the-reader");
     let mut client = reading.proxy.endpoint().connect();
@@ -46,13 +46,13 @@ fn no_client_inherits_the_login_of_the_reader_account() {
     assert!(is_somebody(&mut client, dn), "otherwise this test shows nothing");
 }
 
-/// Whether the directory takes the client for one of its users.
+/// Returns whether the directory treats the client as an authenticated user.
 fn is_somebody(client: &mut Connection, dn: &str) -> bool {
     let answer = client.ask(&request::extended(request::WHO_AM_I, None));
     if answer.code() == 0 {
         return answer.extended_value().is_some_and(|name| !name.is_empty());
     }
-    // Samba does not answer that question, but shows entries to its users only.
+    // Samba does not answer "Who am I?", but shows entries only to authenticated users.
     client.call(&request::search(dn, Scope::Base, &request::present("objectClass"), &["objectClass"], 0)).len() > 1
 }
 
@@ -74,7 +74,7 @@ fn a_right_password_is_accepted_after_an_administrator_unlocks_the_account() {
 }
 
 #[test]
-fn a_login_with_the_last_good_password_reads_nothing() {
+fn a_login_with_the_last_known_good_password_does_not_read_the_account() {
     let (directory, reading) = start(&[]);
     let dn = directory.add_user("logs-in-often", "right");
     let front = reading.proxy.endpoint();
@@ -91,7 +91,7 @@ mod slow {
     /// All TTLs are a second, so only the state of the account can keep the password refused.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_stale_device_costs_one_failure_for_good() {
+    fn a_stale_password_costs_one_failure_and_is_never_retried() {
         let cache = ("cache", "ttlSeconds: 1, maxTTLSeconds: 1, firstTTLSeconds: 1");
         let (directory, reading) = start(&[cache]);
         let dn = account("stale-for-good");

@@ -7,7 +7,7 @@ use crate::fixture::{ALICE, PATIENT, fixture, fixture_with};
 
 /// The directory answers the search after all, and the client has reused its message ID for a bind.
 #[test]
-fn late_answers_are_not_taken_for_that_of_a_bind_with_the_same_message_id() {
+fn late_answers_are_not_mistaken_for_the_answer_to_a_bind_with_the_same_message_id() {
     let (directory, proxy) = fixture();
     let search_done = vec![0x65, 7, 10, 1, 0, 4, 0, 4, 0];
     let refused = vec![0x61, 7, 10, 1, 49, 4, 0, 4, 0];
@@ -26,7 +26,7 @@ fn late_answers_are_not_taken_for_that_of_a_bind_with_the_same_message_id() {
 
 #[test]
 fn an_abandon_cannot_hit_a_bind_that_is_sent_on_a_fresh_connection() {
-    // Nothing connects to the directory but for this client.
+    // Only this client causes connections to the directory.
     let (directory, proxy) =
         fixture_with(|c| c.section("upstreamPolicy", PATIENT).section("cache", "requestPasswordPolicy: Never"));
     directory.script(|script| {

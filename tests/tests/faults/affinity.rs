@@ -32,7 +32,7 @@ fn fixture(max_connections: u32) -> ([RunningDirectory; 2], Proxy) {
 }
 
 #[test]
-fn a_bind_waits_for_its_own_server() {
+fn a_bind_waits_for_its_assigned_server_when_that_server_is_full() {
     let (directories, proxy) = fixture(1);
     let front = proxy.endpoint();
     let home = |name: &str| directories.iter().position(|directory| directory.binds(name) > 0).expect("a bind");
@@ -58,9 +58,9 @@ fn a_bind_waits_for_its_own_server() {
     assert_eq!((full.binds(neighbours[0]), binds(neighbours[0])), (2, 2));
 }
 
-/// The client would come back to the same server, so room at the other one does not help it.
+/// The client would come back to the same server, so free capacity at the other server does not help it.
 #[test]
-fn the_log_reports_room_for_a_client_without_a_connection_only_when_its_own_server_has_some() {
+fn the_log_reports_free_connections_only_if_the_clients_assigned_server_has_some() {
     let (_directories, proxy) = fixture(4);
     let bound = || {
         let mut connection = proxy.endpoint().connect();

@@ -1,4 +1,5 @@
-//! More clients than connections to the directory, and none of them leaves: everybody still logs in.
+//! There are more clients than directory connections, and none of them disconnects. All of them must still be able to
+//! log in.
 
 use std::thread;
 use std::time::Duration;
@@ -17,8 +18,8 @@ use crate::fixture::{
     received, two,
 };
 
-/// 48 connections for clients that stay, 16 for binds. Without sharing, the clients of one account stand for those of
-/// many. A client that had to wait for a connection would outlast the patience of the test.
+/// 48 connections for clients that stay connected, and 16 for binds. Without sharing, the clients of one account can
+/// represent those of many. A client that had to wait for a connection would exceed the test's timeout.
 const SMALL: &str =
     "maxConnections: 64, connectTimeoutSeconds: 60, sharing: {mode: Off}, healthCheck: {enabled: false}";
 const HELD: usize = 48;
@@ -40,13 +41,13 @@ fn search() -> Vec<u8> {
     request::search(PEOPLE, Scope::One, &request::equals("uid", "bob"), &["uid"], 0)
 }
 
-/// Whether `/statusz` says that the first upstream is held by clients that stay.
+/// Whether `/statusz` says that the first upstream has all its connections held by clients that stay connected.
 fn is_exhausted(proxy: &Proxy) -> bool {
     proxy.get("/statusz").is_some_and(|(_, body)| body.contains("\"reason\":\"HeldByClients\""))
 }
 
 #[test]
-fn every_login_works_while_200_bound_clients_stay() {
+fn every_login_works_while_200_bound_clients_stay_connected() {
     let (_directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", SMALL));
     assert!(!is_exhausted(&proxy));
     let mut clients = bound(&proxy.endpoint(), 200);
@@ -71,7 +72,7 @@ fn every_login_works_while_200_bound_clients_stay() {
 
 /// A client that could not keep its connection can still log in again, and is anonymous after a failed bind.
 #[test]
-fn a_client_without_a_connection_binds_again() {
+fn a_client_that_lost_its_upstream_connection_can_bind_again() {
     let (_directory, proxy) = fixture_with(|c| {
         c.section("upstreamPolicy", "maxConnections: 4, sharing: {mode: Off}, healthCheck: {enabled: false}")
     });
@@ -101,7 +102,7 @@ fn every_search_of_300_anonymous_clients_works() {
     assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
 }
 
-/// The same at once: each waits for others, and none in vain.
+/// The anonymous clients search concurrently. Each has to wait for others, but none times out.
 #[test]
 fn many_anonymous_clients_use_a_small_pool_without_a_queue_timeout() {
     let (_directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", SMALL));
@@ -124,7 +125,7 @@ fn many_anonymous_clients_use_a_small_pool_without_a_queue_timeout() {
 }
 
 #[test]
-fn a_second_server_with_room_is_used() {
+fn a_second_server_with_free_connections_is_used() {
     let (_first, second, proxy) = two(&format!("{PATIENT}, maxConnections: 8, sharing: {{mode: Off}}"));
     let mut clients = bound(&proxy.endpoint(), 12);
     for client in &mut clients {
@@ -154,9 +155,10 @@ fn a_second_server_takes_logins_while_binds_fill_the_first() {
     assert_eq!((first.binds(BOB), second.binds(BOB)), (0, 1));
 }
 
-/// If it waited for those binds, it would block a reserved connection, and in a storm the logins behind it would fail.
+/// If the login waited for those binds, it would block a reserved connection, and under heavy load the logins behind it
+/// would fail.
 #[test]
-fn a_login_keeps_its_connection_while_unanswered_binds_have_all_others() {
+fn a_login_keeps_its_connection_while_unanswered_binds_occupy_all_other_connections() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", &format!("{PATIENT}, maxConnections: 4")));
     let hold = directory.hold(Match::bind().named(ALICE));
     let front = &proxy.endpoint();
@@ -174,8 +176,8 @@ fn a_login_keeps_its_connection_while_unanswered_binds_have_all_others() {
 mod slow {
     use super::*;
 
-    /// Half a login needs no account, so it must not stop those who have one. With one worker, the oldest is
-    /// among those that are ended.
+    /// Starting a login needs no account, so unfinished logins must not keep real users out. With one worker, the
+    /// oldest unfinished login is among those that are ended.
     fn half_done_logins(proxy: &Proxy, first_step: &[u8], answer: u32, user: &str, password: &str) {
         let watch = Stopwatch::start();
         let mut silent: Vec<Connection> = (0..64).map(|_| proxy.endpoint().connect()).collect();

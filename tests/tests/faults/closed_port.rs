@@ -140,7 +140,7 @@ fn a_lost_shared_connection_closes_only_the_clients_that_wait_on_it() {
     let (directory, proxy) =
         fixture_with(|c| c.section("upstreamPolicy", &format!("{PATIENT}, {sharing}")).argument("--workers=1"));
     let mut clients = crowd::sharing(&proxy, ALICE, ALICE_PASSWORD, 8);
-    // The newest login is valid on only one connection, and would end with it.
+    // The newest login is valid on only one connection, and would end when that connection is lost.
     let _newest = clients.pop();
     let hold = directory.hold(Match::search().named(ALICE));
     directory.script(|script| {

@@ -1,4 +1,4 @@
-//! More clients than the limit of open files has room for: some are turned away, and nobody else notices.
+//! There are more clients than the open file limit allows. Some are turned away, and the others are unaffected.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ fn at_the_limit_of_open_files_only_new_clients_are_refused() {
     assert_eq!(early.bind("", ""), 0);
     let mut crowd: Vec<Connection> = (0..2 * OPEN_FILES).filter_map(|_| proxy.endpoint().try_connect().ok()).collect();
 
-    // Each that was let in gets a connection to the directory, and keeps it.
+    // Each admitted client gets a connection to the directory, and keeps it.
     let bind = request::message(1, &request::bind(ALICE, ALICE_PASSWORD));
     let (mut served, mut turned_away) = (0, 0);
     for client in &mut crowd {

@@ -15,7 +15,7 @@ fn patient(configuration: Configuration) -> Configuration {
 }
 
 #[test]
-fn finishes_what_is_in_flight() {
+fn a_draining_proxy_finishes_requests_in_flight() {
     for signal in [Signal::TERM, Signal::INT] {
         let (directory, mut proxy) = fixture_with(patient);
         let holds = [Match::bind().named(ALICE), Match::search().named(BOB)].map(|request| directory.hold(request));
@@ -46,7 +46,7 @@ fn finishes_what_is_in_flight() {
 
 /// Closing a socket with unread bytes resets the connection, which can discard an answer that the client has not read.
 #[test]
-fn a_request_that_crosses_the_end_of_the_connection_causes_no_reset() {
+fn a_request_sent_while_the_proxy_closes_the_connection_causes_no_reset() {
     let (directory, mut proxy) = fixture_with(patient);
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.bind(BOB, BOB_PASSWORD), 0);
@@ -82,7 +82,7 @@ fn a_draining_proxy_is_not_ready_and_refuses_connections() {
 
 /// A directory that never answers does not keep the process alive.
 #[test]
-fn ends_at_its_deadline() {
+fn a_draining_proxy_exits_at_its_deadline() {
     let (directory, mut proxy) = fixture_with(|c| {
         c.section("upstreamPolicy", "requestTimeoutSeconds: 60").section("drain", "timeoutSeconds: 1")
     });
@@ -99,7 +99,7 @@ fn ends_at_its_deadline() {
 
 /// A second proxy can take the ports over at once.
 #[test]
-fn leaves_no_unix_socket_behind() {
+fn a_stopped_proxy_leaves_no_unix_socket_behind() {
     let (_directory, mut proxy) = fixture_with(|c| c.section("upstreamPolicy", PATIENT));
     let socket = proxy.unix();
     proxy.terminate();

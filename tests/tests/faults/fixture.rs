@@ -9,15 +9,15 @@ use bindproxy_tests::wait::{self, PATIENCE};
 /// A user of every scripted directory, and its password.
 pub(crate) const ALICE: &str = "uid=alice,ou=people,dc=example,dc=org";
 pub(crate) const ALICE_PASSWORD: &str = "alicepw";
-/// Another one.
+/// A second user.
 pub(crate) const BOB: &str = "uid=bob,ou=people,dc=example,dc=org";
 pub(crate) const BOB_PASSWORD: &str = "bobpw";
-/// Their parent.
+/// The parent entry of both users.
 pub(crate) const PEOPLE: &str = "ou=people,dc=example,dc=org";
 
-/// Deadlines that outlast the patience of a test, and no health check that would connect on its own.
+/// Timeouts that are longer than a test waits, and no health check that would connect on its own.
 pub(crate) const PATIENT: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60, healthCheck: {enabled: false}";
-/// For an answer that never comes. A busy machine can miss this deadline with any other answer too.
+/// A short request timeout, for an answer that never comes. On a busy machine, any other answer can miss it too.
 pub(crate) const HASTY: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 1, healthCheck: {enabled: false}";
 
 /// A directory that behaves well until told otherwise.
@@ -27,7 +27,7 @@ pub(crate) fn directory() -> RunningDirectory {
     Directory::start_on_thread(options).expect("start the scripted directory")
 }
 
-/// Where a client finds it.
+/// Returns the endpoint at which clients reach the directory.
 pub(crate) fn endpoint(directory: &RunningDirectory) -> Endpoint {
     Endpoint::tcp(directory.addr())
 }
@@ -37,7 +37,7 @@ pub(crate) fn fixture() -> (RunningDirectory, Proxy) {
     fixture_with(|configuration| configuration.section("upstreamPolicy", PATIENT))
 }
 
-/// A directory and a proxy with a configuration of one's own.
+/// A directory, and a proxy with a custom configuration.
 pub(crate) fn fixture_with(configure: impl FnOnce(Configuration) -> Configuration) -> (RunningDirectory, Proxy) {
     let directory = directory();
     let proxy = configure(Configuration::in_front_of(&endpoint(&directory))).start();
@@ -99,7 +99,7 @@ pub(crate) fn assert_unanswered(connection: &mut Connection, operation: &[u8]) {
     assert!(frames.is_empty(), "{frames:?}");
 }
 
-/// Asserts that the connection ends without a further message, which a client would take for its next answer.
+/// Asserts that the connection ends without a further message, which a client would mistake for its next answer.
 #[track_caller]
 pub(crate) fn assert_closed_silently(connection: &mut Connection) {
     let frames = connection.frames_to_end();

@@ -1,5 +1,5 @@
-//! Input that is no LDAP: Notice of Disconnection with protocolError, then the end, and nobody else
-//! notices.
+//! Input that is not LDAP gets a Notice of Disconnection with protocolError. Its connection is then closed, and other
+//! clients are unaffected.
 
 use bindproxy_directory::BindRecord;
 use bindproxy_tests::ldap::Endpoint;
@@ -61,7 +61,7 @@ fn a_message_over_the_size_limit_is_refused() {
     assert_eq!(directory.failures(ALICE), 1);
 }
 
-/// Something cut off in the middle is no message; nothing of it reaches the directory.
+/// No part of a truncated message reaches the directory.
 #[test]
 fn a_truncated_bind_never_reaches_the_directory() {
     let (directory, proxy) = fixture();
@@ -76,7 +76,7 @@ fn a_truncated_bind_never_reaches_the_directory() {
     assert_eq!(directory.binds(ALICE), 0);
 }
 
-/// One octet at a time is slow, and as good as any.
+/// A request that arrives one octet at a time is slow, but valid.
 #[test]
 fn requests_that_arrive_byte_by_byte_are_answered() {
     let (_directory, proxy) = fixture();
@@ -90,14 +90,15 @@ fn requests_that_arrive_byte_by_byte_are_answered() {
     assert_eq!(client.frame().extended_value(), Some(format!("dn:{ALICE}").as_bytes()));
 }
 
-/// A bind whose inside the proxy cannot read is the directory's to judge, and is never cached.
+/// If the proxy cannot parse the contents of a bind, it leaves the decision to the directory, and never caches the
+/// answer.
 #[test]
 fn oddly_encoded_binds_reach_the_directory_every_time() {
     let (directory, proxy) = fixture();
     let constructed = ber::constructed(0x60, &[&[2, 1, 3], &ber::element(0x24, &ber::octets(ALICE)), &[0x80, 1, b'x']]);
     let kerberos = ber::constructed(0x60, &[&[2, 1, 3], &ber::octets(ALICE), &[0x81, 1, b'x']]);
     let trailing = ber::constructed(0x60, &[&[2, 1, 3], &ber::octets(ALICE), &[0x80, 1, b'x'], &[5, 0]]);
-    // Without those by which the proxy makes a connection anonymous.
+    // Exclude the binds with which the proxy makes a connection anonymous.
     let is_own = |bind: &BindRecord| bind.name.is_empty() && bind.code == Some(0);
     let binds = || directory.log(|log| log.records().iter().filter(|bind| !is_own(bind)).count());
     for (bind, code) in [(constructed, 2), (kerberos, 7), (trailing, 2)] {

@@ -1,4 +1,4 @@
-//! The directory closes connections that the proxy keeps for later.
+//! The directory closes idle connections in the proxy's pool.
 
 use bindproxy_directory::{Announcement, Behaviour, Match, RunningDirectory};
 use bindproxy_tests::proxy::Proxy;
@@ -26,7 +26,7 @@ fn leave_an_idle_connection(proxy: &Proxy) {
 }
 
 #[test]
-fn a_connection_that_was_closed_while_idle_costs_no_login() {
+fn a_connection_that_was_closed_while_idle_does_not_fail_a_login() {
     let (directory, proxy) = quiet_fixture();
     for announcement in CLOSINGS {
         leave_an_idle_connection(&proxy);
@@ -39,7 +39,7 @@ fn a_connection_that_was_closed_while_idle_costs_no_login() {
 
 /// The proxy sweeps its idle connections once a second, so most of these logins find the closed one still there.
 #[test]
-fn a_close_just_before_a_bind_is_written_costs_no_login() {
+fn a_close_just_before_a_bind_is_written_does_not_fail_the_login() {
     let (directory, proxy) = quiet_fixture();
     leave_an_idle_connection(&proxy);
     for announcement in CLOSINGS.iter().cycle().take(10) {
@@ -51,7 +51,7 @@ fn a_close_just_before_a_bind_is_written_costs_no_login() {
     }
 }
 
-/// A bind that crossed the close gets no answer and is not repeated.
+/// A bind that was written while the directory closed the connection gets no answer and is not repeated.
 #[test]
 fn a_close_just_after_a_bind_is_written_closes_the_client_and_causes_no_retry() {
     let (directory, proxy) = quiet_fixture();
@@ -75,7 +75,7 @@ fn an_idle_bound_client_is_closed_without_a_notice() {
         assert_eq!(anonymous.who_am_i(), "");
         announce(&directory, announcement);
         assert_closed_silently(&mut bound);
-        // An operation that crossed the end of the connection would close the client.
+        // An operation that raced with the closing of the upstream connection would close the client.
         proxy.wait_for_gauge("bindproxy_upstream_connections", &[], 0.0);
         assert_eq!(anonymous.who_am_i(), "");
     }

@@ -1,4 +1,4 @@
-//! Bounds on what clients may take.
+//! Limits on the resources that clients may use.
 
 use std::time::Duration;
 
@@ -66,7 +66,7 @@ fn a_client_that_begins_no_tls_handshake_is_closed_after_the_timeout() {
     assert!(served(&proxy.ldaps()).is_some());
 }
 
-/// No TLS where TLS is due.
+/// The client sends cleartext where TLS is required.
 #[test]
 fn clear_text_on_the_ldaps_port_ends_the_connection() {
     let (_directory, proxy) = fixture_with(|c| c);
@@ -108,7 +108,7 @@ fn a_connection_ends_at_its_maximum_age() {
     assert!(proxy.log().contains("limits.maxConnectionAgeSeconds"));
 }
 
-/// More requests in one write than may be outstanding: they are left unread for a while, and all
+/// One write contains more requests than may be outstanding. The excess is left unread for a while, and all are
 /// answered.
 #[test]
 fn requests_beyond_the_pipelining_limit_are_all_answered() {
@@ -121,7 +121,7 @@ fn requests_beyond_the_pipelining_limit_are_all_answered() {
 }
 
 #[test]
-fn a_client_needs_a_certificate_of_the_configured_authority() {
+fn a_client_needs_a_certificate_from_the_configured_ca() {
     let (_directory, proxy) = fixture_with(|c| c.server_tls("clientCAFile: {ca}, clientCertificate: Required"));
     assert!(served(&proxy.ldaps()).is_none(), "a client without a certificate is served");
     let identity = proxy.authority().client("client", "somebody");

@@ -49,7 +49,7 @@ fn an_answer_under_an_unused_message_id_is_counted_and_dropped() {
 
 /// The second answer to one session's request must not become the first of another's.
 #[test]
-fn a_repeated_answer_logs_nobody_in() {
+fn a_duplicated_bind_response_does_not_authenticate_another_client() {
     let (directory, proxy) = fixture();
     directory.script(|script| {
         script.when(Match::bind(), Behaviour::Twice);
@@ -66,7 +66,7 @@ fn a_repeated_answer_logs_nobody_in() {
     }
 }
 
-/// The checker gets no answer, so the client's connection reads the rootDSE itself, under the client's message ID.
+/// The health check gets no answer, so the client's connection reads the rootDSE itself, under the client's message ID.
 #[test]
 fn extra_entries_for_the_root_dse_reach_no_client() {
     let (directory, hold) = (directory(), Hold::default());
@@ -105,7 +105,7 @@ fn answers_with_lengths_in_long_form_are_understood() {
     for _ in 0..3 {
         let answer = proxy.endpoint().connect().ask(&request::bind(ALICE, "wrong"));
         assert_eq!(answer.code(), 49);
-        // The envelope, where the message ID stands, is the proxy's own.
+        // The proxy writes the envelope with the message ID itself, so compare only what follows the ID.
         assert_eq!(answer.after_message_id(), direct.after_message_id(), "the result keeps the directory's octets");
     }
     assert_eq!(directory.binds(ALICE), 1);
@@ -128,7 +128,7 @@ fn garbage_in_answer_to_a_search_closes_only_that_client() {
 
 /// A search has the directory's own limits, not `requestTimeoutSeconds`.
 #[test]
-fn a_slow_search_is_waited_for() {
+fn a_slow_search_is_not_ended_by_the_request_timeout() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", HASTY));
     directory.script(|script| {
         script.when(Match::search().named(ALICE), Behaviour::Delay(Duration::from_millis(1800)));

@@ -86,7 +86,7 @@ fn clients_that_log_in_with_the_same_id_get_their_answers() {
 }
 
 #[test]
-fn clients_without_a_login_repeat_no_id_of_another_client_or_of_the_proxy() {
+fn anonymous_clients_never_repeat_the_message_id_of_another_client_or_of_the_proxy() {
     let site = site("Auto");
     let (login, entry, listing) =
         (request::bind(ALICE, ALICE_PASSWORD), search(ALICE, Scope::Base), search(PEOPLE, Scope::Subtree));
@@ -97,7 +97,7 @@ fn clients_without_a_login_repeat_no_id_of_another_client_or_of_the_proxy() {
 }
 
 #[test]
-fn a_health_check_repeats_no_id() {
+fn a_health_check_never_repeats_the_previous_message_id() {
     let Site { script, proxy: _proxy, _servers } = site("Auto");
     let requests = || script.answered.load(Ordering::Relaxed) + script.lost.load(Ordering::Relaxed);
     wait::until_true("the reads of the rootDSE and of the suffix", PATIENCE, || requests() >= 2);

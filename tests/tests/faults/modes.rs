@@ -1,4 +1,4 @@
-//! `status` shows the mode of each member, because each has a file of its own.
+//! `status` shows the mode of each member, because each has its own configuration file.
 
 use std::process::Command;
 

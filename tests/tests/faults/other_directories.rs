@@ -1,4 +1,4 @@
-//! The answers of ApacheDS, eDirectory, Google Secure LDAP and Okta, as they write them.
+//! The exact answers of ApacheDS, eDirectory, Google Secure LDAP, and Okta.
 
 use bindproxy::codec::op;
 use bindproxy_directory::script::ScriptedResult;
@@ -9,7 +9,7 @@ use bindproxy_tests::request::{self, PASSWORD_POLICY};
 use crate::fixture::{ALICE, BOB, PATIENT, PEOPLE, fixture, fixture_with};
 
 const APACHE_DS: &str = "INVALID_CREDENTIALS: Bind failed: ERR_229 Cannot authenticate user ";
-/// The beginning of a text with a name that needs [`RULE`].
+/// The beginning of a diagnostic message that contains the bind name, and is recognized only with [`RULE`].
 const UNKNOWN: &str = "No login for ";
 const RULE: &str = "verdicts: {rules: [{code: 49, diagnosticContains: No login, action: Cache}]}";
 
@@ -28,7 +28,7 @@ fn refused(proxy: &Proxy, name: &str, password: &str) -> String {
 }
 
 #[test]
-fn their_texts_for_a_wrong_password_are_remembered_and_similar_ones_are_not() {
+fn their_messages_for_an_incorrect_password_are_cached_and_similar_ones_are_not() {
     let (directory, proxy) = fixture();
     for (text, attempts) in [
         (format!("{APACHE_DS}{ALICE}").as_str(), 1),
@@ -47,7 +47,7 @@ fn their_texts_for_a_wrong_password_are_remembered_and_similar_ones_are_not() {
 }
 
 #[test]
-fn refusals_that_contain_the_name_are_still_remembered_after_a_thousand_accounts() {
+fn rejections_that_contain_the_name_are_still_cached_after_a_thousand_accounts() {
     for (text, cache) in [(APACHE_DS, "ttlSeconds: 600"), (UNKNOWN, RULE)] {
         let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", PATIENT).section("cache", cache));
         let mut client = proxy.endpoint().connect();
@@ -64,7 +64,7 @@ fn refusals_that_contain_the_name_are_still_remembered_after_a_thousand_accounts
 }
 
 #[test]
-fn a_refusal_of_the_proxy_does_not_name_somebody_else() {
+fn a_rejection_by_the_proxy_does_not_contain_another_users_name() {
     for (text, cache, expected) in
         [(APACHE_DS, "ttlSeconds: 600", format!("{APACHE_DS}{BOB}")), (UNKNOWN, RULE, String::new())]
     {

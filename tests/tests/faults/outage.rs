@@ -17,7 +17,7 @@ use crate::fixture::{
 };
 
 #[test]
-fn remembered_failures_are_answered_while_every_directory_is_down() {
+fn cached_failures_are_answered_while_every_directory_is_down() {
     let (directory, proxy) = fixture();
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     let mut clients = [(); 3].map(|()| proxy.endpoint().connect());
@@ -49,7 +49,7 @@ fn a_refused_connection_fails_over() {
     assert!(proxy.metric("bindproxy_upstream_failovers_total", &[("from", "first"), ("to", "second")]) >= 1.0);
 }
 
-/// The lower priority serves again once it is back.
+/// The server with the lower priority number serves again once it is back.
 #[test]
 fn the_preferred_directory_is_used_again() {
     let (first, second, proxy) =
@@ -68,8 +68,8 @@ fn the_preferred_directory_is_used_again() {
     assert_eq!((first.binds(ALICE), second.binds(ALICE)), (1, 1));
 }
 
-/// Whatever a directory does with a fresh connection, a bind reaches one directory at most, and the
-/// client never hears that its password is wrong.
+/// Whatever a directory does with a fresh connection, a bind reaches one directory at most, and the client is never
+/// told that its password is wrong.
 #[test]
 fn a_server_that_breaks_new_connections_causes_no_refusal_and_no_repeated_bind() {
     for on_accept in [OnAccept::Close, OnAccept::Reset, OnAccept::Say(b"junk".to_vec()), OnAccept::Hang] {
@@ -152,7 +152,7 @@ fn a_bound_client_is_closed_without_an_answer_when_its_connection_is_lost() {
 
 /// An anonymous client notices nothing.
 #[test]
-fn an_anonymous_client_goes_on_with_another_connection() {
+fn an_anonymous_client_continues_on_another_upstream_connection() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", PATIENT));
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.who_am_i(), "");

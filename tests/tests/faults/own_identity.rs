@@ -1,4 +1,4 @@
-//! A directory that knows the proxy by its certificate, and has no "Who am I?".
+//! A directory that authenticates the proxy by its certificate, and does not support "Who am I?".
 
 use bindproxy::codec::op;
 use bindproxy_directory::script::ScriptedResult;
@@ -77,7 +77,7 @@ fn a_client_gets_nothing_but_the_root_dse_without_a_login() {
 
 /// Google's directory allows a customer four binds a second.
 #[test]
-fn logins_and_health_checks_cost_no_further_bind() {
+fn logins_and_health_checks_cause_no_extra_bind() {
     let policy = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1}";
     let Site { directory, proxy, _files } = site_with(2, "", policy);
     let checks = |count| {
@@ -94,7 +94,7 @@ fn logins_and_health_checks_cost_no_further_bind() {
 }
 
 #[test]
-fn sasl_anonymous_is_no_login() {
+fn sasl_anonymous_does_not_count_as_a_login() {
     let Site { directory, proxy, _files } = site(2, "");
     let mut client = proxy.endpoint().connect();
     assert_eq!(search(&mut client, "", Scope::Base), (0, 1));

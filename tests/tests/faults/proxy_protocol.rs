@@ -1,4 +1,4 @@
-//! PROXY protocol: believed from trusted networks only.
+//! PROXY protocol headers are accepted only from trusted networks.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -39,7 +39,7 @@ fn start(trusted: &str, limits: &str) -> (bindproxy_directory::RunningDirectory,
     (directory, proxy, Endpoint::tcp(address))
 }
 
-/// Connects and says `first`; whether a bind is then answered.
+/// Connects and sends `first`. Returns the connection if a bind is then answered.
 fn served(front: &Endpoint, first: &[u8]) -> Option<Connection> {
     let mut connection = front.connect();
     connection.try_send(first).ok()?;
@@ -49,7 +49,7 @@ fn served(front: &Endpoint, first: &[u8]) -> Option<Connection> {
 }
 
 #[test]
-fn a_header_from_a_trusted_network_names_the_client() {
+fn a_header_from_a_trusted_network_sets_the_client_address() {
     let (_directory, _proxy, front) = start("127.0.0.0/8", "maxConnectionsPerClient: 1");
     let _first = served(&front, &header(Ipv4Addr::new(192, 0, 2, 1))).expect("a client of the load balancer");
     let _second = served(&front, &header(Ipv4Addr::new(192, 0, 2, 2))).expect("another client of it");
@@ -113,7 +113,7 @@ fn a_malformed_or_missing_header_is_refused() {
     assert_eq!(directory.binds(ALICE), 0);
 }
 
-/// On a listener without PROXY protocol the header is what it looks like: no LDAP.
+/// On a listener without PROXY protocol, the header is treated as invalid LDAP.
 #[test]
 fn a_header_is_refused_where_none_is_expected() {
     let (directory, proxy) = fixture_with(|c| c);

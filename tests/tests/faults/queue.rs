@@ -12,7 +12,7 @@ use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, assert_unanswered
 const ONE_CONNECTION: &str = "maxConnections: 1, connectTimeoutSeconds: 60, healthCheck: {enabled: false}";
 
 #[test]
-fn waits_for_a_connection_that_comes_free() {
+fn a_queued_client_waits_for_a_connection_to_become_free() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     let mut first = proxy.endpoint().connect();
     assert_eq!(first.bind(ALICE, ALICE_PASSWORD), 0);
@@ -63,9 +63,9 @@ fn with_when_down_answer_a_queued_bind_gets_busy_and_can_be_repeated() {
     assert_eq!(second.bind(BOB, BOB_PASSWORD), 0);
 }
 
-/// What is remembered needs no connection.
+/// A cached failure needs no connection.
 #[test]
-fn remembered_failures_do_not_wait() {
+fn cached_failures_are_answered_without_queuing() {
     let (_directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     assert_eq!(login(&proxy.endpoint(), BOB, "stale"), 49);
     let mut first = proxy.endpoint().connect();

@@ -1,4 +1,4 @@
-//! Whatever the proxy refuses by a rule of its own leaves a line at the default level.
+//! Whenever the proxy rejects something by its own rules, it logs a line at the default level.
 
 use std::net::TcpStream;
 use std::process::Command;
@@ -37,7 +37,7 @@ fn shell(script: &str, folder: &Scratch) {
 }
 
 #[test]
-fn each_cause_is_logged_once_with_the_address_and_the_remedy() {
+fn each_cause_is_logged_once_with_the_address_and_the_fix() {
     let [second, untrusted, strict] = [(); 3].map(|()| ports::free_address());
     let (_directory, proxy) = fixture_with(|c| {
         let balanced = |name, address, cidr| {
@@ -119,7 +119,7 @@ fn a_client_with_old_tls_is_logged() {
 }
 
 #[test]
-fn a_certificate_of_version_1_is_named_in_each_role() {
+fn a_version_1_certificate_is_reported_as_such_in_each_role() {
     let files = Scratch::new("version-1");
     shell(
         &format!(
@@ -155,7 +155,7 @@ fn a_certificate_of_version_1_is_named_in_each_role() {
 }
 
 #[test]
-fn a_refusal_that_no_rule_knows_is_logged_with_a_rule_that_remembers_it() {
+fn an_unrecognized_rejection_is_logged_with_a_suggested_rule_that_caches_it() {
     for text in ["Wrong credentials", &format!("Bind failed: cannot authenticate user {ALICE}")] {
         let (directory, proxy) = fixture();
         directory.script(|script| {

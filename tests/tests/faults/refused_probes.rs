@@ -16,7 +16,7 @@ use bindproxy_tests::stale_device::login;
 
 use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, PATIENT, PEOPLE, directory, endpoint};
 
-/// Longer than a connection may rest without a probe.
+/// Longer than a connection may be idle without a probe.
 const REST: Duration = Duration::from_millis(2_200);
 const CHECKED: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
 
@@ -51,7 +51,7 @@ fn site(closes: bool, policy: &str) -> (RunningDirectory, Front, Proxy) {
 }
 
 #[test]
-fn a_typing_error_and_a_pause_cost_no_login() {
+fn logins_work_after_a_mistyped_password_and_an_idle_period() {
     let sites = [site(true, CHECKED), site(true, PATIENT), site(false, CHECKED), site(false, PATIENT)];
     for (_, _, proxy) in &sites {
         assert_eq!(login(&proxy.endpoint(), BOB, "mistyped"), 49);
@@ -68,7 +68,7 @@ fn a_typing_error_and_a_pause_cost_no_login() {
 }
 
 #[test]
-fn the_refused_search_of_one_client_costs_no_other_its_login() {
+fn the_rejected_search_of_one_client_does_not_fail_the_login_of_another() {
     let (_directory, _front, proxy) = site(true, CHECKED);
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
     for (base, scope, state) in [(PEOPLE, Scope::Subtree, "busy"), ("", Scope::Base, "shared")] {

@@ -1,4 +1,4 @@
-//! A changed configuration is taken as a whole or not at all.
+//! A changed configuration is applied completely or not at all.
 
 use std::process::Command;
 
@@ -45,7 +45,7 @@ fn after_a_reload_all_clients_move_to_the_new_upstream() {
 }
 
 #[test]
-fn a_bad_file_is_refused_whole() {
+fn an_invalid_file_is_rejected_as_a_whole() {
     let directory = directory();
     let good = Configuration::in_front_of(&endpoint(&directory)).section("upstreamPolicy", PATIENT);
     let proxy = good.start();
@@ -106,13 +106,12 @@ fn after_a_reload_only_new_clients_get_the_new_certificate() {
     let proxy = good.start();
     let mut old = proxy.ldaps().connect();
     assert_eq!(old.bind(ALICE, ALICE_PASSWORD), 0);
-    // A new authority in the place of the old one: only a client that sees the new certificate can
-    // verify it.
+    // A new CA replaces the old one, so a client's verification succeeds only if it gets the new certificate.
     let directory_of_files = proxy.file().parent().expect("the proxy's directory").to_owned();
     let authority = bindproxy_tests::certificates::Authority::new(&directory_of_files);
     let _identity = authority.server("server", &[]);
     proxy.reload();
-    // Each thread takes it over at a moment of its own.
+    // Each thread switches to the new certificate at a different moment.
     wait::until_true("the new certificate", PATIENCE, || (0..8).all(|_| proxy.ldaps().try_connect().is_ok()));
     assert_eq!(login(&proxy.ldaps(), ALICE, ALICE_PASSWORD), 0);
     assert_eq!(old.who_am_i(), format!("dn:{ALICE}"), "a connection that stands is not touched");
@@ -153,8 +152,9 @@ fn a_certificate_is_renewed_while_a_configuration_is_refused() {
     }
 }
 
-/// The hashing key is rotated in two steps: while the old one is named as the previous one, what
-/// was remembered under it is still answered; afterwards it is asked once more, unless it was repeated meanwhile.
+/// The hashing key is rotated in two steps. While the old key is configured as the previous one, failures that were
+/// cached under it are still answered. Afterwards, such a password reaches the directory once more, unless it was
+/// repeated in the meantime.
 #[test]
 fn failures_last_as_long_as_their_hashing_key_is_configured() {
     let keys = tempfile::tempdir().expect("a directory for the keys");

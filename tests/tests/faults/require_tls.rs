@@ -10,7 +10,7 @@ use crate::fixture::{ALICE, ALICE_PASSWORD, fixture_with};
 const CONFIDENTIALITY_REQUIRED: u32 = 13;
 
 #[test]
-fn clear_text_is_refused_before_anything_else() {
+fn cleartext_requests_are_rejected_before_any_other_check() {
     let address = ports::free_address();
     let (directory, proxy) = fixture_with(|c| {
         c.listener(&format!("name: strict, address: \"{address}\", tls: StartTLS, requireTLS: true"))

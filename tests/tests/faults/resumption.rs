@@ -1,4 +1,4 @@
-//! A client that loses its proxy resumes its TLS session at another, if that would have let it in too.
+//! A client that loses its proxy resumes its TLS session at another proxy, if that proxy would have accepted it too.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -85,7 +85,7 @@ impl Client {
 }
 
 #[test]
-fn a_session_goes_on_where_the_hashing_key_is_the_same_or_the_previous_one() {
+fn a_session_resumes_at_a_proxy_with_the_same_current_or_previous_hashing_key() {
     let site = Site::new();
     let [first, second, rotating, rotated] = ["a", "a", "ba", "b"].map(|keys| site.proxy(keys).start());
     let tour = site.client(&TLS13, None).tour([&first, &second, &rotating, &rotated, &first]);
@@ -100,7 +100,7 @@ fn a_session_is_not_resumed_at_a_proxy_with_another_certificate() {
 }
 
 #[test]
-fn without_a_hashing_key_and_with_tls_1_2_a_session_stays_in_its_process() {
+fn without_a_hashing_key_and_with_tls_1_2_a_session_resumes_only_in_the_same_process() {
     let site = Site::new();
     for (keys, version) in [("", &TLS13), ("a", &TLS12)] {
         let [first, second] = [keys; 2].map(|keys| site.proxy(keys).start());
@@ -126,7 +126,7 @@ fn a_ticket_does_not_get_around_the_rules_for_client_certificates() {
 }
 
 #[test]
-fn resuming_again_and_again_ends_with_the_certificate_of_the_client() {
+fn repeated_resumption_ends_when_the_client_certificate_expires() {
     let site = Site::new();
     let proxy = site.asking("Required", &site.authority);
     let lasting = site.authority.client("lasting", "somebody");

@@ -13,7 +13,7 @@ use crate::fixture::{ALICE, BOB, PATIENT, PEOPLE, fixture_with};
 
 const SILENCE: Behaviour = Behaviour::Silence { evaluated: false };
 
-/// The proxy makes no searches of its own. The first request of the kind `operation` meets `behaviour`.
+/// The proxy makes no searches of its own. The first request of the kind `operation` gets `behaviour`.
 fn fixture(operation: u8, behaviour: Behaviour) -> (RunningDirectory, Proxy) {
     let rules = format!("rules: [{{name: people, base: '{PEOPLE}'}}]");
     let (directory, proxy) = fixture_with(|c| {
@@ -51,7 +51,7 @@ fn is_hit(client: &mut Connection, directory: &RunningDirectory) -> bool {
 }
 
 #[test]
-fn nothing_is_kept_while_the_directory_may_still_carry_out_a_write() {
+fn nothing_is_cached_while_the_directory_may_still_carry_out_a_write() {
     let endings: [fn(&mut Connection); 3] = [
         |writer| writer.send(&request::message(9, &request::abandon(1))),
         |writer| writer.half_close(),
@@ -70,7 +70,7 @@ fn nothing_is_kept_while_the_directory_may_still_carry_out_a_write() {
 }
 
 #[test]
-fn a_write_whose_connection_is_lost_may_have_happened() {
+fn a_write_whose_connection_is_lost_invalidates_the_cache() {
     let (directory, proxy) = fixture(op::DELETE_REQUEST, Behaviour::Close { evaluated: false });
     let mut client = proxy.endpoint().connect();
     assert!(!is_hit(&mut client, &directory) && is_hit(&mut client, &directory));
@@ -80,7 +80,7 @@ fn a_write_whose_connection_is_lost_may_have_happened() {
 }
 
 #[test]
-fn equal_searches_get_their_answer_when_the_first_one_leaves_or_is_stuck() {
+fn identical_searches_are_answered_when_the_first_client_leaves_or_is_stuck() {
     for leaves in [true, false] {
         let (directory, proxy) = fixture(op::SEARCH_REQUEST, SILENCE);
         let mut others: Vec<Connection> = (0..8).map(|_| proxy.endpoint().connect()).collect();
@@ -93,7 +93,7 @@ fn equal_searches_get_their_answer_when_the_first_one_leaves_or_is_stuck() {
         for other in &mut others {
             assert_eq!((other.frame().values("uid").len(), other.frame().code()), (1, 0));
         }
-        // After a second, each stops waiting and asks for itself.
+        // After a second, each waiting search is sent to the directory separately.
         let gave_up = watch.has_reached(Duration::from_secs(1));
         assert!(gave_up || leaves && searches(&directory) == 2, "{} searches", searches(&directory));
         assert!(is_hit(&mut others[0], &directory));
@@ -101,7 +101,7 @@ fn equal_searches_get_their_answer_when_the_first_one_leaves_or_is_stuck() {
 }
 
 #[test]
-fn a_late_answer_to_an_abandoned_search_is_not_kept_for_another() {
+fn a_late_answer_to_an_abandoned_search_is_not_cached_for_another_search() {
     let (directory, proxy) = fixture(op::SEARCH_REQUEST, SILENCE);
     let [mut first, mut second] = [(); 2].map(|()| proxy.endpoint().connect());
     assert_eq!([first.bind(BOB, "bobpw"), second.bind(BOB, "bobpw")], [0, 0]);
@@ -118,7 +118,7 @@ fn a_late_answer_to_an_abandoned_search_is_not_kept_for_another() {
 }
 
 #[test]
-fn an_answer_in_pieces_is_kept_and_no_hit_lands_inside_another() {
+fn an_answer_in_pieces_is_cached_and_a_hit_is_never_written_inside_another_message() {
     let trickle = || Behaviour::Trickle(Duration::from_millis(2));
     let (directory, proxy) = fixture(op::SEARCH_REQUEST, trickle());
     let mut client = proxy.endpoint().connect();

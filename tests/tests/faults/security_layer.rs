@@ -13,7 +13,7 @@ use bindproxy_tests::wait::PATIENCE;
 
 use crate::fixture::{ALICE, fixture, fixture_with};
 
-/// Four octets of length and as many octets as that.
+/// A four-octet length, followed by that many octets.
 const WRAPPED: &[u8] = b"\0\0\0\x05hello";
 
 /// A client whose octets are wrapped; the directory echoes them.
@@ -43,9 +43,9 @@ fn a_wrapped_session_does_not_hold_up_a_shutdown() {
     assert_eq!(socket::read(&mut client, &mut [0]).unwrap(), 0);
 }
 
-/// `X-TWO-STEP` could have a security layer and agrees on none.
+/// `X-TWO-STEP` could have a security layer, but negotiates none.
 #[test]
-fn a_session_without_a_layer_is_guarded_as_any_other() {
+fn a_sasl_session_without_a_security_layer_is_protected_like_any_other() {
     let (directory, proxy) = fixture();
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     let mut client = proxy.endpoint().connect();

@@ -49,9 +49,9 @@ fn parallel_binds_with_the_right_password_all_reach_the_directory() {
     assert_eq!(directory.binds(ALICE), CLIENTS as u64);
 }
 
-/// The one that asks is lost: the waiters are let go one at a time, and the first answer serves the rest.
+/// The forwarded bind is lost. The waiters are released one at a time, and the first answer serves the rest.
 #[test]
-fn a_fault_of_the_first_does_not_release_all_waiters() {
+fn a_fault_of_the_first_bind_does_not_release_all_waiters() {
     let (directory, proxy) = fixture();
     directory.script(|script| {
         script.times(1, Match::bind(), Behaviour::Reset { evaluated: false });
@@ -62,7 +62,7 @@ fn a_fault_of_the_first_does_not_release_all_waiters() {
 }
 
 #[test]
-fn a_timeout_of_the_first_does_not_release_all_waiters() {
+fn a_timeout_of_the_first_bind_does_not_release_all_waiters() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", HASTY));
     directory.script(|script| {
         script.times(1, Match::bind(), Behaviour::Silence { evaluated: false });
@@ -78,9 +78,9 @@ fn a_timeout_of_the_first_does_not_release_all_waiters() {
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
 }
 
-/// "Busy" says nothing about the next attempt, so each who waits gets an answer of his own.
+/// "Busy" says nothing about the next attempt, so each waiting client gets its own answer.
 #[test]
-fn an_answer_that_is_not_about_the_password_is_for_one_client() {
+fn an_answer_that_is_not_about_the_password_is_not_shared_with_waiters() {
     let (directory, proxy) = fixture();
     directory.script(|script| {
         let busy = ScriptedResult::code(51);
@@ -90,7 +90,7 @@ fn an_answer_that_is_not_about_the_password_is_for_one_client() {
     assert_eq!(answers, [[0; CLIENTS - 1].as_slice(), &[51]].concat());
 }
 
-/// A locked account says the same to all who present the same password, so it is asked about once.
+/// A locked account gives the same answer to every bind with the same password, so the directory is asked only once.
 #[test]
 fn the_refusal_of_a_locked_account_is_shared_with_all_waiters() {
     let locked = [ScriptedResult::code(19), ScriptedResult::code(49).with_diagnostic("data 775, v1db1")];
@@ -142,7 +142,7 @@ fn bind_again(directory: &RunningDirectory, proxy: &Proxy, clients: &mut [Connec
     clients.each_mut().map(|client| client.frame().code())
 }
 
-/// The client may be between two pages, or in a view.
+/// The client may be in the middle of a paged search or a virtual list view.
 #[test]
 fn a_logged_in_client_keeps_its_connection_while_its_bind_waits() {
     let (directory, proxy) = fixture();
@@ -153,7 +153,7 @@ fn a_logged_in_client_keeps_its_connection_while_its_bind_waits() {
 }
 
 #[test]
-fn a_bind_that_waited_with_its_connection_ends_the_login_if_it_fails() {
+fn a_logged_in_client_becomes_anonymous_if_its_waiting_bind_fails() {
     let (directory, proxy) = fixture();
     let mut clients = two_logged_in(&proxy);
     directory.script(|script| {

@@ -11,7 +11,8 @@ use crate::fixture::{
     ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, directory, in_front_of, login_at_open_port,
 };
 
-/// Silent before the proxy starts, because the proxy asks about the directory at once and remembers what it finds.
+/// The directory is silent before the proxy starts, because the proxy inspects the directory immediately and caches the
+/// result.
 fn silent_directory() -> RunningDirectory {
     let directory = directory();
     directory.script(|script| {

@@ -27,7 +27,7 @@ fn to_the_end(client: &mut Connection) -> Frame {
 }
 
 #[test]
-fn a_client_that_waits_for_the_connection_does_not_cut_it_off() {
+fn a_client_waiting_for_the_connection_does_not_cut_off_a_slow_answer() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     directory.script(|script| {
         script.times(1, Match::search().named(ALICE), Behaviour::Trickle(Duration::from_millis(5)));
@@ -43,7 +43,7 @@ fn a_client_that_waits_for_the_connection_does_not_cut_it_off() {
 }
 
 #[test]
-fn a_pipelined_bind_waits_for_its_end() {
+fn a_pipelined_bind_waits_for_the_end_of_a_slow_answer() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     directory.script(|script| {
         script.times(1, Match::search().named(ALICE), Behaviour::Trickle(Duration::from_millis(1)));
@@ -58,7 +58,7 @@ fn a_pipelined_bind_waits_for_its_end() {
 }
 
 #[test]
-fn a_client_that_reads_late_finds_whole_messages_and_its_bind_answered() {
+fn a_client_that_reads_late_gets_whole_messages_and_the_answer_to_its_bind() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", "healthCheck: {enabled: false}"));
     directory.script(|script| {
         let endless = Behaviour::Entries { count: u64::MAX, octets: 1_000, every: Duration::ZERO };

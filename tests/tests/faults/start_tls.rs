@@ -34,8 +34,8 @@ fn start_tls_is_refused_while_a_request_is_outstanding() {
     assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0, "the connection goes on in clear text");
 }
 
-/// Octets behind the request would be taken for those of the other side of the handshake: a man in
-/// the middle could put them there.
+/// Octets that follow the request would be mistaken for data from the TLS peer, although a man in the middle could have
+/// injected them.
 #[test]
 fn a_bind_injected_behind_start_tls_never_reaches_the_directory() {
     let (directory, proxy) = fixture();

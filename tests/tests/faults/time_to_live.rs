@@ -1,4 +1,4 @@
-//! How long a wrong password is remembered.
+//! How long an incorrect password stays in the negative cache.
 
 use std::time::Duration;
 
@@ -8,16 +8,17 @@ use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 use crate::fixture::{ALICE, ALICE_PASSWORD, fixture_with};
 
-/// Asserts that a device that keeps trying is refused from memory for so many seconds, one period after the other.
+/// Asserts that a device that keeps trying is rejected from the cache for each of these periods in turn, given in
+/// seconds.
 ///
-/// The proxy starts a period at some time between the request and its answer, so each side of the check counts from the
-/// end that a slow machine cannot make wrong.
+/// The proxy starts a period at some time between the request and its answer. Each bound of the check is measured from
+/// whichever of the two keeps it valid on a slow machine.
 fn assert_remembered_for(cache: &str, periods: [u64; 3]) {
     let (directory, proxy) = fixture_with(|c| c.section("cache", cache));
     let attempt = || {
         let (before, sent) = (directory.binds(ALICE), Stopwatch::start());
         assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
-        // A locked account would say the same, but its owner could not log in.
+        // A locked account would give the same answer, but its user could not log in.
         directory.unlock(ALICE);
         (directory.binds(ALICE) > before).then(|| (sent, Stopwatch::start()))
     };
@@ -34,15 +35,15 @@ fn assert_remembered_for(cache: &str, periods: [u64; 3]) {
     }
 }
 
-/// Steady repetition costs a logarithmic number of attempts: the life doubles each time.
+/// Steady repetition costs a logarithmic number of attempts: the TTL doubles each time.
 #[test]
-fn grows_while_the_device_keeps_trying() {
+fn the_ttl_grows_while_the_device_keeps_trying() {
     assert_remembered_for("ttlSeconds: 1, firstTTLSeconds: 1, maxTTLSeconds: 60", [1, 2, 4]);
 }
 
 /// `maxTTLSeconds` is the ceiling.
 #[test]
-fn stops_growing_at_its_ceiling() {
+fn the_ttl_stops_growing_at_its_maximum() {
     assert_remembered_for("ttlSeconds: 1, firstTTLSeconds: 1, maxTTLSeconds: 1", [1, 1, 1]);
 }
 
@@ -57,15 +58,15 @@ fn a_refusal_can_be_delayed() {
 }
 
 #[test]
-fn only_refusals_from_memory_are_delayed() {
+fn only_rejections_from_the_cache_are_delayed() {
     let (_directory, proxy) = fixture_with(|c| c.section("cache", "answerDelayMilliseconds: 60000"));
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
 }
 
-/// The help desk's way: who is it, why is she refused, and forget it.
+/// Follows the help desk's steps: identify the user, find out why the user is rejected, and flush the failure.
 #[test]
-fn a_flush_ends_a_remembered_failure() {
+fn a_flush_clears_a_cached_failure() {
     let (directory, proxy) = fixture_with(|c| c);
     hammer_expecting(49, &proxy.endpoint(), ALICE, "stale");
     let command = |arguments: &[&str]| {

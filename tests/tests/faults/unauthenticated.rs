@@ -10,11 +10,11 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use crate::fixture::{ALICE, ALICE_PASSWORD, PATIENT, PEOPLE, assert_notice, fixture, fixture_with};
 
 const CROWD: u64 = 200;
-/// 64 KiB of what the client sent, some of what it was sent, and what a session takes by itself.
+/// Allows for 64 KiB of input from the client, some output to it, and the session's own memory.
 const MAX_KIB: u64 = 96;
 
 #[test]
-fn unauthenticated_clients_are_told_what_is_too_long() {
+fn an_unauthenticated_client_is_told_when_its_request_is_too_long() {
     let (_directory, proxy) = fixture();
     assert_eq!(proxy.endpoint().connect().ask(&request::compare(ALICE, "uid", &"x".repeat(260_000))).op(), 0x6F);
     let compare = request::compare(ALICE, "uid", &"x".repeat(270_000));
@@ -54,7 +54,8 @@ fn a_request_that_trickles_in_too_slowly_ends_the_connection() {
     proxy.wait_for_metric("bindproxy_connections_closed_total", &[("reason", "message_timeout")], 2.0);
 }
 
-/// Together they announce more than the process keeps for such clients, and then send nothing.
+/// Together, the clients announce more bytes than the process allows for unauthenticated clients, and then send
+/// nothing.
 #[test]
 fn unfinished_large_requests_do_not_block_those_of_other_clients() {
     let (_directory, proxy) =
@@ -69,11 +70,12 @@ fn unfinished_large_requests_do_not_block_those_of_other_clients() {
     wait::until_true("the log to name the limit", PATIENCE, || proxy.log().contains("limits.messageTimeoutSeconds"));
 }
 
-/// The proxy itself keeps the rest waiting while as many requests as allowed are outstanding.
+/// The proxy itself leaves further requests unread while the maximum number is outstanding, so that wait must not count
+/// against the client.
 #[test]
-fn unauthenticated_clients_are_not_blamed_for_a_slow_directory() {
+fn unauthenticated_clients_do_not_time_out_because_of_a_slow_directory() {
     let (directory, proxy) = fixture_with(|c| {
-        // Nothing connects to the directory but for this client.
+        // Only this client causes connections to the directory.
         c.section("limits", "messageTimeoutSeconds: 1, maxPipelinedRequests: 1")
             .section("upstreamPolicy", PATIENT)
             .section("cache", "requestPasswordPolicy: Never")
@@ -86,7 +88,7 @@ fn unauthenticated_clients_are_not_blamed_for_a_slow_directory() {
     client.send(&[&first, start].concat());
     wait::until_true("the first search to be under way", PATIENCE, || hold.requests() == 1);
     client.send(rest);
-    // The time for a message, and the second after which the proxy would notice its end.
+    // Wait for the message timeout, plus the second within which the proxy would notice it.
     std::thread::sleep(Duration::from_millis(2_500));
     hold.release();
     let frames: Vec<_> = (0..4).map(|_| client.frame()).collect();
@@ -104,12 +106,12 @@ mod slow {
         message
     }
 
-    /// What the proxy's memory grows by for each of a crowd that did `act`, in KiB.
+    /// Returns the proxy's memory growth per client, in KiB, after many clients have each done `act`.
     fn growth(proxy: &bindproxy_tests::proxy::Proxy, act: impl Fn(&mut Connection)) -> u64 {
         let before = proxy.process().resident_bytes();
         let mut crowd: Vec<Connection> = (0..CROWD).map(|_| proxy.endpoint().connect()).collect();
         crowd.iter_mut().for_each(act);
-        // What is under way in sockets is taken in within a moment; the highest of some looks counts.
+        // Data in the socket buffers is read within a moment, so use the highest of several samples.
         let highest = (0..20).map(|_| {
             std::thread::sleep(Duration::from_millis(50));
             proxy.process().resident_bytes()

@@ -84,7 +84,7 @@ fn a_demand_for_encryption_is_reported_until_a_login_works() {
 }
 
 #[test]
-fn an_unknown_refusal_is_reported_until_a_rule_knows_it() {
+fn an_unknown_rejection_is_reported_until_a_rule_matches_it() {
     let (directory, proxy) = fixture();
     let rule = "{code: 49, diagnosticContains: 'No login for', action: Cache}";
     let result = ScriptedResult::code(49).with_diagnostic(&format!("No login for {ALICE}"));
@@ -106,7 +106,7 @@ fn an_unknown_refusal_is_reported_until_a_rule_knows_it() {
 }
 
 #[test]
-fn a_controller_without_its_hub_is_no_reason_to_suggest_a_rule() {
+fn no_rule_is_suggested_when_a_read_only_controller_cannot_reach_its_hub() {
     let (directory, proxy) = fixture();
     for data in ["51f", "54f"] {
         let text =
@@ -119,7 +119,7 @@ fn a_controller_without_its_hub_is_no_reason_to_suggest_a_rule() {
 }
 
 #[test]
-fn an_unreadable_password_policy_control_is_reported_until_it_is_not_asked_for() {
+fn an_unreadable_password_policy_control_is_reported_until_it_is_no_longer_requested() {
     let remedy = "cache.requestPasswordPolicy: Never";
     for code in [0, 49] {
         let directory = directory();
@@ -141,7 +141,7 @@ fn an_unreadable_password_policy_control_is_reported_until_it_is_not_asked_for()
 }
 
 #[test]
-fn the_check_costs_a_healthy_server_one_bind_however_it_answers_an_unknown_name() {
+fn check_sends_a_healthy_server_one_bind_however_it_answers_an_unknown_name() {
     let (directory, proxy) = fixture();
     for _ in 0..3 {
         assert_eq!(proxy.get("/api/v1/check").unwrap().0, 200);

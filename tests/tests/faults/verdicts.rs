@@ -23,7 +23,7 @@ fn policy_error(error: u8) -> Vec<u8> {
     request::control(PASSWORD_POLICY, false, Some(&[0x30, 3, 0x81, 1, error]))
 }
 
-/// Makes the directory answer every bind with `result`; how often it is asked in three attempts.
+/// Makes the directory answer every bind with `result`, and returns how many of three attempts reach it.
 fn asked(directory: &RunningDirectory, proxy: &Proxy, password: &str, result: &ScriptedResult) -> (u64, Vec<Frame>) {
     directory.script(|script| {
         script.clear();
@@ -35,7 +35,7 @@ fn asked(directory: &RunningDirectory, proxy: &Proxy, password: &str, result: &S
 }
 
 #[test]
-fn every_code_but_49_is_passed_on_and_forgotten() {
+fn every_code_except_49_is_forwarded_and_not_cached() {
     let (directory, proxy) = fixture();
     for code in [1, 2, 3, 7, 8, 10, 11, 12, 13, 16, 19, 21, 32, 34, 36, 48, 50, 51, 52, 53, 54, 64, 80, 118, 4096] {
         let result = ScriptedResult::code(code).with_diagnostic("the directory's own words");
@@ -49,7 +49,7 @@ fn every_code_but_49_is_passed_on_and_forgotten() {
 }
 
 #[test]
-fn only_the_sub_codes_for_a_wrong_password_or_name_are_remembered() {
+fn only_the_sub_codes_for_a_wrong_password_or_name_are_cached() {
     let (directory, proxy) = fixture();
     for (sub_code, remembered) in [
         ("52e", true),
@@ -74,7 +74,7 @@ fn only_the_sub_codes_for_a_wrong_password_or_name_are_remembered() {
 
 /// The user may have been created a moment ago, so "no such user" lives for `firstTTLSeconds` only.
 #[test]
-fn an_unknown_user_is_remembered_for_a_short_time() {
+fn an_unknown_user_is_cached_for_a_short_time() {
     let (directory, proxy) = fixture_with(|c| c.section("cache", "ttlSeconds: 600, firstTTLSeconds: 1"));
     directory.script(|script| {
         script.when(Match::bind().named(ALICE), Behaviour::Result(active_directory("525")));
@@ -88,7 +88,7 @@ fn an_unknown_user_is_remembered_for_a_short_time() {
 }
 
 #[test]
-fn refusals_are_remembered_according_to_their_password_policy_error() {
+fn rejections_are_cached_according_to_their_password_policy_error() {
     let (directory, proxy) = fixture();
     for (error, remembered) in [(0, false), (1, false), (2, false)] {
         let result = ScriptedResult::code(49).with_control(policy_error(error));
@@ -100,9 +100,9 @@ fn refusals_are_remembered_according_to_their_password_policy_error() {
     assert_eq!(asked(&directory, &proxy, "no error", &silent).0, 1);
 }
 
-/// A 49 that explains itself may mean anything.
+/// Result code 49 with an unknown diagnostic message may mean anything.
 #[test]
-fn refusals_with_an_unknown_text_are_not_remembered_unless_a_rule_says_so() {
+fn rejections_with_an_unknown_message_are_not_cached_unless_a_rule_says_so() {
     let (directory, proxy) = fixture();
     for words in ["password expired!", "Account inactivated", "intruder lockout", "x"] {
         let result = ScriptedResult::code(49).with_diagnostic(words);

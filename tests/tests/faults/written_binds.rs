@@ -17,7 +17,7 @@ fn ways_to_leave_a_bind_unanswered() -> Vec<Behaviour> {
         ways.push(Behaviour::Close { evaluated });
         ways.push(Behaviour::Reset { evaluated });
         ways.push(Behaviour::Notice { evaluated, code: 52 });
-        // A directory that says "wrong credentials" about the connection says nothing about the bind.
+        // A Notice of Disconnection with code 49 is about the connection, and says nothing about the bind.
         ways.push(Behaviour::Notice { evaluated, code: 49 });
     }
     ways.push(Behaviour::Garbage(b"HTTP/1.1 400 Bad Request\r\n\r\n".to_vec()));
@@ -47,9 +47,9 @@ fn a_written_bind_is_not_repeated_at_another_directory() {
     }
 }
 
-/// Nothing was learned from it, and nothing is remembered: the next attempt is asked again.
+/// The bind revealed nothing, so nothing is cached, and the next attempt reaches the directory again.
 #[test]
-fn an_unanswered_bind_is_not_remembered() {
+fn an_unanswered_bind_is_not_cached() {
     for behaviour in ways_to_leave_a_bind_unanswered() {
         let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", policy_for(&behaviour)));
         directory.script(|script| {
@@ -66,7 +66,7 @@ fn an_unanswered_bind_is_not_remembered() {
     }
 }
 
-/// The client's connection outlives the fault, anonymous; the bind's late answer never reaches it.
+/// The client's connection survives the fault and becomes anonymous. The bind's late answer never reaches the client.
 #[test]
 fn with_when_down_answer_a_bind_that_times_out_leaves_the_client_connected_and_anonymous() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", PATIENT).answering_when_down());
@@ -87,7 +87,7 @@ fn with_when_down_answer_a_bind_that_times_out_leaves_the_client_connected_and_a
 }
 
 #[test]
-fn a_refusal_that_trickles_in_is_remembered() {
+fn a_rejection_that_arrives_byte_by_byte_is_cached() {
     let (directory, proxy) = fixture();
     directory.script(|script| {
         script.when(Match::bind(), Behaviour::Trickle(Duration::from_millis(5)));

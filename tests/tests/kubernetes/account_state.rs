@@ -1,5 +1,5 @@
-//! The pods read the state of accounts with an account from a Secret: guesses lock nobody, and the conditions say what the
-//! pods may read.
+//! The pods read account state with a service account from a Secret. Guesses lock no account, and the conditions say
+//! what the pods may read.
 
 use std::thread;
 
@@ -15,7 +15,8 @@ const READER_PASSWORD: &str = "reads accounts";
 const PODS: usize = 2;
 const GUESSERS: usize = 6;
 const GUESSES: usize = 30;
-/// The owner has the address of the guessers. With the default, these guesses would stop it.
+/// The user has the same address as the attackers. With the default guess limit, these guesses would block that
+/// address.
 const EXTRA_GUESSES: usize = 100;
 
 /// Runs the commands that `init --kubernetes` prints, and sends an old password to the result.
@@ -46,7 +47,7 @@ fn protect_with_init(namespace: &Namespace, directory: &Upstream, reader: &str) 
 }
 
 #[test]
-fn guesses_lock_nobody_and_a_wrong_secret_is_reported() {
+fn guesses_lock_no_account_and_a_wrong_secret_is_reported() {
     with_namespace("account-state", |namespace| {
         let directory = Upstream::start(Settings::default());
         let slapd = &directory.slapd;
@@ -96,7 +97,7 @@ fn guesses_lock_nobody_and_a_wrong_secret_is_reported() {
         let told = proxies.reason("AccountStateReadable", "False", "CredentialsRefused");
         figures::record_seconds("a wrong Secret: until AccountStateReadable is False", watch.elapsed());
         assert!(told.message.contains("the username in Secret reader with result 49"), "{}", told.message);
-        // A pod that gets the Secret later still logs in, and that clears the counter.
+        // A pod that gets the new Secret later still logs in successfully, which clears the failure count.
         let refused = slapd.refused_binds(&reader);
         assert!((1..=PODS).contains(&refused) && !slapd.locked(&reader), "each pod tries once: {refused} failures");
         proxies.condition("Ready", "True");

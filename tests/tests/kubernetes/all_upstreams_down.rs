@@ -16,7 +16,7 @@ fn outage() -> Duration {
 /// The LDAP port closes, and no login gets a result. Clients that are still connected get cached rejections. The pods stay
 /// in their Service, and serve again when a directory does.
 #[test]
-fn cached_refusals_go_on_and_pods_stay_ready_during_an_outage() {
+fn cached_rejections_continue_and_pods_stay_ready_during_an_outage() {
     with_namespace("all-down", |namespace| {
         let (mut first, mut second) = (Upstream::start(Settings::default()), Upstream::start(Settings::default()));
         let [phone, person] = ["phone", "person"].map(|uid| {
@@ -35,7 +35,7 @@ fn cached_refusals_go_on_and_pods_stay_ready_during_an_outage() {
         let before = uids();
         let targets = proxies.addresses();
         assert_eq!(login(proxies.service(389), &person, "right"), Outcome::Code(0));
-        // The outage is the subject; the first seconds of new pods are that of `storm`.
+        // This test is about the outage. The first seconds of new pods are covered by `storm`.
         proxies.teach(&phone, "stale");
         let storm = Clients::at(targets.clone(), &phone, "stale").count(10).start();
         storm.until(50);

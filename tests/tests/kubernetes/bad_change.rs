@@ -13,7 +13,7 @@ use bindproxy_tests::wait::Stopwatch;
 
 use crate::plugin::Helpdesk;
 
-/// The manual's promise.
+/// The manual guarantees that the mistake is reported within this time.
 const NAMED_WITHIN: Duration = Duration::from_secs(90);
 const BRISK: &str = "rollout: {minReadySeconds: 0}\ndrain: {preStopSeconds: 0}";
 
@@ -39,7 +39,7 @@ fn expect_survived(proxies: &Proxies<'_>, user: &str, mistake: &str, told: &str)
 }
 
 #[test]
-fn all_logins_work_through_each_mistake_in_the_servers_and_the_correction_arrives() {
+fn logins_keep_working_during_each_upstream_misconfiguration_and_its_fix_is_applied() {
     with_namespace("bad-change", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("bad-change", "right");
@@ -81,7 +81,7 @@ fn all_logins_work_through_each_mistake_in_the_servers_and_the_correction_arrive
 }
 
 #[test]
-fn without_require_directory_the_pods_take_a_server_that_does_not_answer() {
+fn without_require_directory_the_pods_accept_a_server_that_does_not_answer() {
     with_namespace("insist", |namespace| {
         let upstream = Upstream::shared().clear("dc1");
         let spec = format!("replicas: 1\nrollout: {{requireDirectory: false}}\nupstreams: [{upstream}]");
@@ -93,7 +93,7 @@ fn without_require_directory_the_pods_take_a_server_that_does_not_answer() {
 }
 
 #[test]
-fn an_expired_certificate_of_the_listeners_is_a_warning_everywhere() {
+fn an_expired_listener_certificate_causes_a_warning_everywhere() {
     with_namespace("expired", |namespace| {
         let folder = Scratch::new("authority");
         namespace.tls_secret("corp-tls", &Authority::new(folder.path()).expired_server("server"));

@@ -12,9 +12,9 @@ use bindproxy_tests::kubernetes::{Proxies, Upstream, with_namespace};
 use bindproxy_tests::ldap::{Endpoint, Security};
 use bindproxy_tests::scratch::Scratch;
 
-/// Running pods refuse what the ConfigMap holds now, in their own words, and keep what they have.
+/// Running pods reject the new contents of the ConfigMap, report their own error, and keep their current configuration.
 #[test]
-fn an_authority_that_is_no_pem_is_refused_by_running_pods() {
+fn a_ca_file_that_is_not_pem_is_rejected_by_running_pods() {
     with_namespace("bad-ca", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("bad-ca", "right");
@@ -42,9 +42,9 @@ fn an_authority_that_is_no_pem_is_refused_by_running_pods() {
     });
 }
 
-/// A pod that never had anything better ends, and its last words are in the status.
+/// A pod that never had a valid configuration exits, and its last message appears in the status.
 #[test]
-fn an_authority_that_is_no_pem_keeps_new_pods_from_starting() {
+fn a_ca_file_that_is_not_pem_keeps_new_pods_from_starting() {
     with_namespace("bad-ca-first", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("bad-ca-first", "right");
@@ -62,9 +62,9 @@ fn an_authority_that_is_no_pem_keeps_new_pods_from_starting() {
     });
 }
 
-/// A name that nobody knows is a matter of that one directory server: the others serve.
+/// A host name that does not resolve affects only that directory server. The others keep serving.
 #[test]
-fn a_host_that_does_not_resolve_is_named() {
+fn a_host_that_does_not_resolve_is_reported() {
     with_namespace("bad-host", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("bad-host", "right");
@@ -88,10 +88,10 @@ fn a_host_that_does_not_resolve_is_named() {
     });
 }
 
-/// The operator cannot read Secrets; that one is missing is the kubelet's word, which the status quotes. One pod waits for
-/// it; the others serve what they did, also after a restart, and load the changes that fit them.
+/// The operator cannot read Secrets, so the status quotes the kubelet's report that one is missing. One pod waits for
+/// the Secret. The others keep serving as before, even after a restart, and load the changes that they can apply.
 #[test]
-fn a_missing_secret_stops_one_pod_and_is_named() {
+fn a_missing_secret_stops_one_pod_and_is_reported() {
     with_namespace("no-secret", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("no-secret", "right");
@@ -143,7 +143,7 @@ fn a_missing_secret_stops_one_pod_and_is_named() {
     });
 }
 
-/// A ConfigMap the operator can look for before anything is touched.
+/// The operator can check that a ConfigMap exists before it changes anything.
 #[test]
 fn a_missing_config_map_is_refused_before_anything_changes() {
     with_namespace("no-config-map", |namespace| {
@@ -177,7 +177,7 @@ fn a_missing_config_map_is_refused_before_anything_changes() {
     });
 }
 
-/// Every pod that is ready takes the right password.
+/// Asserts that every ready pod accepts the correct password.
 fn all_log_in(proxies: &Proxies<'_>, user: &str) {
     let pods = proxies.addresses();
     assert!(!pods.is_empty(), "no pod is ready");

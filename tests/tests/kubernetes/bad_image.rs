@@ -7,8 +7,9 @@ use bindproxy_tests::kubernetes::clients::{Clients, Outcome, login};
 use bindproxy_tests::kubernetes::{Pod, Proxies, Running, Upstream, figures, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
 
-/// An image that does not exist stops at the first pod, and so does a template that no node takes. Once it is mended, that
-/// pod comes back without anybody deleting it. Meanwhile the operator takes nothing of a quota of Secrets, and needs none.
+/// A rollout stops at the first pod if the image does not exist, or if no node accepts the template. Once the template
+/// is fixed, that pod recovers without being deleted by hand. Meanwhile, the operator neither uses nor needs any of the
+/// Secret quota.
 #[test]
 fn a_bad_template_stops_the_rollout_at_one_pod_until_it_is_fixed() {
     with_namespace("bad-image", |namespace| {
@@ -40,7 +41,7 @@ fn uids(pods: &[Pod]) -> Vec<(u32, String)> {
     pods.iter().map(|pod| (pod.ordinal(), pod.uid())).collect()
 }
 
-/// Applies a template that cannot run; the last pod alone falls to it, and the status says which and why.
+/// Applies a template that cannot run. Only the last pod is affected, and the status says which pod and why.
 fn broken(proxies: &Proxies<'_>, load: &Running, change: &str, words: &[&str]) {
     let before = uids(&proxies.pods());
     proxies.patch(change);
@@ -64,7 +65,7 @@ fn broken(proxies: &Proxies<'_>, load: &Running, change: &str, words: &[&str]) {
     assert!(!after[2].ready());
 }
 
-/// Takes the template back; nobody deletes anything.
+/// Reverts the template, without deleting anything by hand.
 fn mended(proxies: &Proxies<'_>, change: &str, figure: &str) {
     let before = uids(&proxies.pods());
     let watch = Stopwatch::start();

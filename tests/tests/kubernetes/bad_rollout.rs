@@ -34,7 +34,7 @@ fn wait_for_healthy_pods(proxies: &Proxies<'_>, count: i32) {
 }
 
 #[test]
-fn a_wrong_ca_stops_at_the_first_pod_through_an_outage_an_eviction_and_scaling() {
+fn a_rollout_with_a_wrong_ca_stays_at_the_first_pod_despite_an_outage_eviction_and_scaling() {
     with_namespace("wrong-ca", |namespace| {
         let mut directory = Upstream::start(Settings::default());
         let alice = directory.slapd.add_user("alice", "right");
@@ -63,7 +63,7 @@ fn a_wrong_ca_stops_at_the_first_pod_through_an_outage_an_eviction_and_scaling()
 
         directory.slapd.stop();
         wait_for_healthy_pods(&proxies, 0);
-        // The pod asks every second, and the kubelet probes it every two.
+        // The pod checks every second, and the kubelet probes it every two.
         std::thread::sleep(std::time::Duration::from_secs(5));
         assert_eq!(proxies.pods().iter().map(Pod::ready).collect::<Vec<_>>(), [true, true, false]);
         directory.slapd.start_again();
@@ -85,7 +85,7 @@ fn a_wrong_ca_stops_at_the_first_pod_through_an_outage_an_eviction_and_scaling()
 }
 
 #[test]
-fn the_refusal_by_a_limit_range_is_quoted_until_the_pods_exist() {
+fn a_limit_range_rejection_is_quoted_in_the_status_until_the_pods_exist() {
     with_namespace("limit-range", |namespace| {
         namespace.apply(
             "apiVersion: v1\nkind: LimitRange\nmetadata: {name: small}\n\

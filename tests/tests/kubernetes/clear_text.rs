@@ -1,4 +1,4 @@
-//! A listener in clear text before a directory with TLS is served, and warned of.
+//! A cleartext listener in front of a directory with TLS works, but causes a warning.
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::{Namespace, Upstream, with_namespace};

@@ -1,5 +1,5 @@
-//! A real API server takes and refuses the BindProxies below `tests/bindproxies` as their comments say, and
-//! shows the resource as people read it.
+//! A real API server accepts or rejects the BindProxies in `tests/bindproxies` as their comments say, and displays the
+//! resource readably.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,18 +24,18 @@ fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// The committed definition is there. One that is there already is used as it is, for it may be Helm's.
+/// Makes sure that the committed CRD is installed. An existing CRD is used unchanged, because Helm may own it.
 fn definition() -> &'static Value {
     static DEFINITION: OnceLock<Value> = OnceLock::new();
     DEFINITION.get_or_init(|| {
         let file = repository().join("charts/bindproxy-crds/manifests/bindproxies.yaml");
         let file = file.to_str().unwrap();
         if !kubectl(&["get", "crd", NAME]).done {
-            // The chart, which another test installs in this moment, has the same.
+            // Another test may be installing the chart right now, which has the same CRD.
             let made = kubectl(&["create", "-f", file]);
             assert!(made.done || made.errors.contains("AlreadyExists"), "{}", made.errors);
         }
-        // Of a definition that was made in this moment kubectl complains that it has no conditions at all.
+        // For a CRD that was just created, kubectl reports an error because the CRD has no conditions yet.
         let established = ["wait", "--for=condition=Established", "--timeout=30s", "crd", NAME];
         wait::until_true("the definition", PATIENCE, || kubectl(&established).done);
         let committed: Value = json(&must(&["create", "--dry-run=client", "-o", "json", "-f", file]));
@@ -80,7 +80,8 @@ fn cases(folder: &str) -> Vec<PathBuf> {
     files
 }
 
-/// What the server says to a case, and what it should say. An object that a case changes is really made.
+/// Returns the server's actual and expected answers for a case. If the case changes an object, that object is really
+/// created first.
 fn apply(file: &Path) -> (Answer, Vec<String>) {
     let text = fs::read_to_string(file).unwrap();
     let words = text.lines().filter_map(|line| line.strip_prefix("# refused: ")).map(str::to_owned).collect();
@@ -99,7 +100,7 @@ fn apply(file: &Path) -> (Answer, Vec<String>) {
     (answer, words)
 }
 
-/// Looks at every file of a folder, and tells all that is wrong.
+/// Checks every file in a folder, and reports all mismatches.
 fn check(folder: &str, wrong: impl Fn(Answer, Vec<String>) -> Option<String> + Sync) {
     definition();
     let watch = Stopwatch::start();
@@ -124,14 +125,14 @@ fn check(folder: &str, wrong: impl Fn(Answer, Vec<String>) -> Option<String> + S
 }
 
 #[test]
-fn accepted_cases_are_taken_without_a_warning() {
+fn valid_cases_are_accepted_without_a_warning() {
     check("accepted", |answer, _| {
         (!answer.done || !answer.errors.is_empty()).then(|| format!("{}{}", answer.output, answer.errors))
     });
 }
 
 #[test]
-fn refused_cases_are_refused_with_the_field_and_the_remedy() {
+fn invalid_cases_are_rejected_with_the_field_and_the_fix() {
     check("refused", |answer, words| {
         if answer.done {
             return Some("was taken".to_owned());
@@ -143,10 +144,10 @@ fn refused_cases_are_refused_with_the_field_and_the_remedy() {
 }
 
 #[test]
-fn the_definition_is_taken_without_a_warning() {
+fn the_crd_is_accepted_without_a_warning() {
     let mut definition = definition().clone();
     let scratch = Scratch::new("crd-rules");
-    // Under its own name kubectl would say that it exists.
+    // Rename the CRD, because kubectl would otherwise report that it already exists.
     let text =
         definition.to_string().replace("bindproxies", "bindproxytests").replace("\"bindproxy\"", "\"bindproxytest\"");
     definition = json(&text.replace("BindProxy\"", "BindProxyTest\"").replace("BindProxyList", "BindProxyTestList"));
@@ -161,7 +162,7 @@ fn the_definition_is_taken_without_a_warning() {
 }
 
 #[test]
-fn everything_that_is_left_out_has_its_default() {
+fn every_omitted_field_gets_its_default() {
     definition();
     let file = repository().join("tests/bindproxies/accepted/minimal.yaml");
     let object = json(&must(&["create", "--dry-run=server", "-o", "json", "-f", file.to_str().unwrap()]));
@@ -179,7 +180,7 @@ fn everything_that_is_left_out_has_its_default() {
 }
 
 #[test]
-fn explain_shows_what_fields_mean() {
+fn kubectl_explain_shows_what_fields_mean() {
     definition();
     let text = must(&["explain", "bindproxy.spec.cache"]).split_whitespace().collect::<Vec<_>>().join(" ");
     for words in [
@@ -194,7 +195,7 @@ fn explain_shows_what_fields_mean() {
 }
 
 #[test]
-fn the_api_has_no_format_that_readers_do_not_know() {
+fn the_openapi_schema_has_no_unsigned_integer_formats() {
     definition();
     let api = must(&["get", "--raw", "/openapi/v3/apis/bindproxy.io/v1alpha1"]);
     assert!(api.contains("\"format\":\"int32\""), "numbers have formats");
@@ -202,7 +203,7 @@ fn the_api_has_no_format_that_readers_do_not_know() {
 }
 
 #[test]
-fn get_shows_columns_and_scale_scales() {
+fn kubectl_get_shows_the_columns_and_kubectl_scale_works() {
     definition();
     let namespace = Namespace::new("crd-columns");
     let file = repository().join("tests/bindproxies/accepted/minimal.yaml");
@@ -226,7 +227,7 @@ fn get_shows_columns_and_scale_scales() {
     assert!(row[heading.find("DESIRED").unwrap()..].starts_with("5 "), "{table}");
     let refused = kubectl(&["scale", "bindproxy/corp", "--namespace", &namespace.0, "--replicas=16"]);
     assert!(!refused.done && refused.errors.contains("spec.replicas"), "{}", refused.errors);
-    // Nothing says how many there are until the operator does, so a scale has no status of its own.
+    // Only the operator reports the number of replicas, so the scale subresource has no status of its own.
     let scale = format!("/apis/bindproxy.io/v1alpha1/namespaces/{}/bindproxies/corp/scale", namespace.0);
     assert_eq!(json(&must(&["get", "--raw", &scale]))["spec"]["replicas"], 5);
 }

@@ -8,7 +8,7 @@ use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::{Namespace, Upstream, cluster, with_namespace};
 use bindproxy_tests::scratch::Scratch;
 
-/// What is made for a BindProxy, and what its controllers make of that.
+/// The kinds of objects that are created for a BindProxy, and those that their controllers create in turn.
 const KINDS: &str = "bindproxies,statefulsets,services,configmaps,serviceaccounts,secrets,poddisruptionbudgets,\
                      networkpolicies,pods,controllerrevisions,endpointslices";
 
@@ -63,7 +63,7 @@ pub(crate) fn goes(namespace: &Namespace, before_the_end: impl FnOnce()) {
     assert!(namespace.get::<Secret>("my-key").is_some() && namespace.get::<Secret>("my-tls").is_some());
 }
 
-/// What is in a namespace, as `kind/name`, sorted, without what every namespace is given a moment after it is made.
+/// Returns the sorted objects of a namespace as `kind/name`, except those that every new namespace gets automatically.
 fn objects(namespace: &Namespace) -> Vec<String> {
     let answer = namespace.kubectl(&["get", KINDS, "-o", "name"]);
     assert!(answer.done, "{}", answer.errors);

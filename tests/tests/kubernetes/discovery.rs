@@ -17,7 +17,7 @@ rootdn cn=admin,dc=example,dc=org
 rootpw right
 ";
 
-/// A pod goes on serving for the 5 s that the name server caches, the 5 s until the next lookup, and a reserve.
+/// A pod goes on serving for the 5 s that the name server caches, the 5 s until the next lookup, and a safety margin.
 const SLAPD: &str = r#"
 apiVersion: v1
 kind: Service

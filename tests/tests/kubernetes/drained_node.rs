@@ -1,7 +1,7 @@
 //! Scenario 19: a node is drained under load.
 //!
-//! It runs beside others, whose new pods go to the other nodes meanwhile. So no other test outside `without_others` may
-//! depend on where its pods are placed.
+//! This test runs concurrently with others, whose new pods go to the other nodes meanwhile. So no other test outside
+//! `without_others` may depend on where its pods are placed.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -14,16 +14,16 @@ use bindproxy_tests::kubernetes::nodes::{drain, spread};
 use bindproxy_tests::kubernetes::{Clients, Pod, Upstream, figures, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
 
-/// Unlike that of any other test, since a drain goes over all namespaces.
+/// This name must differ from that of every other test, because a drain covers all namespaces.
 const NAME: &str = "drained";
-/// For as many pods as a node has here, one after the other.
+/// Long enough to evict all of a node's pods one after the other.
 const SECONDS: u32 = 150;
 
-/// The budget lets one pod go at a time, each is replaced on the other node, clients notice nothing; and pods spread again
-/// once the node is back.
+/// The disruption budget allows one eviction at a time, and each pod is replaced on the other node without clients
+/// noticing. The pods spread out again once the node is back.
 #[test]
 #[cfg_attr(lacks = "second_node", ignore = "needs two nodes")]
-fn a_drained_node_gives_its_pods_away_one_by_one() {
+fn the_pods_of_a_drained_node_move_one_by_one() {
     with_namespace("drain", |namespace| {
         let cluster = namespace.cluster();
         let nodes: Api<Node> = Api::all(cluster.client());
@@ -71,7 +71,7 @@ fn a_drained_node_gives_its_pods_away_one_by_one() {
         assert!(!on_others.contains_key(node), "{on_others:?} after {node} was drained");
 
         drop(emptied);
-        // Pods do not move by themselves; those that are made anew go where there are fewest.
+        // Pods do not move by themselves. Recreated pods go to the node that has the fewest.
         for ordinal in 0..*going {
             let pod = proxies.pod(u32::try_from(ordinal).expect("a small number"));
             pod.delete();

@@ -14,19 +14,20 @@ use bindproxy_tests::kubernetes::secrecy::Search;
 use bindproxy_tests::kubernetes::{Clients, Upstream, figures, with_namespace};
 use bindproxy_tests::wait::{self, Stopwatch};
 
-/// What the pod that lives on may have grown by, whatever came and went around it.
+/// The maximum memory growth of the surviving pod, however many other pods came and went.
 const GROWTH: u64 = 12 << 20;
-/// Descriptors that it may hold more than at first: pooled connections to the directory, not one for each client or peer.
+/// The maximum number of additional descriptors in the surviving pod. This allows for pooled directory connections, but
+/// not for one per client or peer.
 const DESCRIPTORS: usize = 20;
-/// Words that are in no log, metric, event or status. Nothing else has them by chance.
+/// These words must appear in no log, metric, event, or status, and cannot occur by chance.
 const STALE: &str = "stale-Xylograph-7351";
 const RIGHT: &str = "right-Quagmire-9924";
 const PHONE: &str = "soak-Phonolite";
 const PERSON: &str = "soak-Perihelion";
 
-/// Pod 0 lives through it all, and neither its memory nor its connections grow; the others end at random. One stale
-/// password counts once, a right one is never refused, nobody sees 49 for an upstream's fault or anything but an
-/// answer, and nothing shows a password or a name.
+/// Pod 0 survives the whole test, and neither its memory nor its connections grow. The others are terminated at random.
+/// A stale password counts once, a correct one is never rejected, and no client gets 49 for an upstream fault or
+/// anything other than an answer. No output contains a password or a name.
 #[test]
 fn pods_that_die_at_random_change_nothing_for_clients() {
     with_namespace("soak", |namespace| {
@@ -54,7 +55,7 @@ fn pods_that_die_at_random_change_nothing_for_clients() {
         let usage = || own.then(|| survivor.usage());
         let first = usage();
 
-        // Another one in each run; said, so that a failure can be looked at again.
+        // The seed differs in each run. It is printed so that a failure can be reproduced.
         let seed = u64::from(std::process::id());
         println!("seed {seed}");
         let mut random = ChaCha8Rng::seed_from_u64(seed);

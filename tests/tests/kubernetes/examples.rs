@@ -1,4 +1,4 @@
-//! The examples for Kubernetes are taken by a real API server, without a warning.
+//! A real API server accepts the Kubernetes examples without a warning.
 
 use std::fs;
 

@@ -15,8 +15,9 @@ metadata: {name: corp, labels: {team: web, app.kubernetes.io/managed-by: bindpro
 spec: {selector: {app: web}, ports: [{name: http, port: 80}]}
 ";
 
-/// Nothing is made and nothing of the other's is touched, even when it carries one of our labels; it heals by itself once
-/// the name is free. An object that only the API server refuses does not stop the others.
+/// The operator creates nothing and leaves the foreign object untouched, even if it carries one of our labels. It
+/// recovers by itself once the name is free. An object that only the API server rejects does not block the other
+/// objects.
 #[test]
 fn a_foreign_service_is_left_alone_and_reported() {
     with_namespace("foreign", |namespace| {
@@ -45,7 +46,7 @@ fn a_foreign_service_is_left_alone_and_reported() {
     });
 }
 
-/// One that belongs to another controller is named with its owner.
+/// An object that belongs to another controller is reported with its owner.
 #[test]
 fn the_owner_of_a_foreign_object_is_named() {
     with_namespace("foreign-owner", |namespace| {

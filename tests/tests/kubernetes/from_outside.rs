@@ -1,5 +1,5 @@
-//! Scenario 24, the way in: clients outside the cluster come through a port of a node or through a load balancer, and each
-//! traffic policy keeps or hides their address as docs/operations-kubernetes.md says.
+//! Scenario 24, inbound traffic: clients outside the cluster come through a port of a node or through a load balancer,
+//! and each traffic policy preserves or hides their address as docs/operations-kubernetes.md says.
 //!
 //! kube-proxy is real, but there is no cloud provider, so this file plays the load balancer. It writes an address into
 //! the Service's status, which is all that a cluster learns of a real one. And it routes that address to a node, like a
@@ -47,7 +47,8 @@ fn a_node_port_keeps_or_hides_the_client_address_by_its_traffic_policy() {
         assert_eq!(sources(&proxies, &kept), [(host(), "ldap".to_owned())], "the client's address");
         assert!(!reached(elsewhere), "a node without a pod");
 
-        // Nobody asked for another number, so it stays: clients and firewalls have it in their configurations.
+        // The node port must not change unless requested, because clients and firewalls have it in their
+        // configurations.
         proxies.patch("spec: {service: {externalTrafficPolicy: Cluster}}");
         answers(&proxies, elsewhere);
         assert_eq!(node_port(&proxies), Some(port));
@@ -90,7 +91,8 @@ listeners:
                 host = host()
             ),
         );
-        // A provider takes its time: the pods are ready without it, and whoever is in the cluster is served.
+        // A cloud provider takes a while to assign an address. The pods are ready without it, and serve clients inside
+        // the cluster.
         proxies.ready();
         let (here, elsewhere) = homes(&proxies);
         let check =
@@ -116,7 +118,7 @@ listeners:
         let kept = directory.slapd.add_user("balancer-local", "right");
         refused_and_listed(&proxies, at(LDAP), &kept);
         assert_eq!(sources(&proxies, &kept), [(host(), "ldap".to_owned())], "the client's address");
-        // The balancer's header is believed, since its connections come from where it is trusted.
+        // The balancer's PROXY header is accepted, because its connections come from a trusted address.
         let believed = directory.slapd.add_user("balancer-header", "right");
         for _ in 0..3 {
             assert_eq!(bind_after(at(BALANCED), &header(CLIENT), &believed, "stale"), Some(49));
@@ -125,13 +127,14 @@ listeners:
         proxies
             .until("the client to be listed", PATIENCE, || (sources(&proxies, &believed) == of_client).then_some(()));
 
-        // Policy Cluster hides the balancer as it hides everybody: no header is believed any more, and nothing is forwarded.
+        // The policy Cluster hides the balancer's address like any other, so no header is trusted any more, and nothing
+        // is forwarded.
         proxies.patch("spec: {service: {externalTrafficPolicy: Cluster}}");
         let pod = proxies.pod(0);
         let distrusted = || closed(&pod, "balanced", "untrusted_proxy_header");
         let forged = directory.slapd.add_user("balancer-forged", "right");
         proxies.until("headers to be distrusted", PATIENCE, || {
-            // Until kube-proxy follows, it is still the balancer itself.
+            // Until kube-proxy applies the change, connections still come from the balancer's address.
             let _either_way = bind_after(at(BALANCED), &header(CLIENT), &believed, "stale");
             (distrusted() > 0.0).then_some(())
         });
@@ -139,13 +142,14 @@ listeners:
         assert_eq!(directory.slapd.binds(&forged), 0);
         assert!(!pod.log().contains(&FORGED.to_string()), "{pod} has believed a header from a node");
 
-        // Neither the address nor what the API server allotted is the operator's: changes of the Service leave them alone.
+        // The operator owns neither the address nor the values that the API server allocated, so changes to the Service
+        // leave them alone.
         let now = service(&proxies);
         let ingress = now.status.and_then(|status| status.load_balancer).and_then(|balancer| balancer.ingress);
         assert_eq!(ingress.as_deref().and_then(|all| all.first()?.ip.clone()), Some(address.to_string()));
         assert_eq!(login(at(LDAP), &kept, "right"), Outcome::Code(0));
 
-        // Whoever is not in the source ranges gets no further than the node.
+        // A client outside the source ranges gets no further than the node.
         proxies.patch("spec: {service: {loadBalancerSourceRanges: [192.0.2.0/24]}}");
         proxies.until("the address to be closed to this machine", PATIENCE, || (!reached(at(LDAP))).then_some(()));
         assert_eq!((directory.slapd.failures(&kept), directory.slapd.failures(&believed)), (0, 1));
@@ -161,7 +165,7 @@ fn service(proxies: &Proxies<'_>) -> core::Service {
     proxies.namespace().get(proxies.name()).expect("the client Service")
 }
 
-/// The number that the API server allotted for LDAP.
+/// The node port that the API server allocated for LDAP.
 fn node_port(proxies: &Proxies<'_>) -> Option<u16> {
     let ports = service(proxies).spec.and_then(|spec| spec.ports).expect("ports");
     let port = ports.iter().find(|port| port.port == i32::from(LDAP)).expect("the port for LDAP").node_port;
@@ -192,7 +196,7 @@ fn answers(proxies: &Proxies<'_>, place: SocketAddr) {
     proxies.until(&format!("{place} to lead to a pod"), PATIENCE, || reached(place).then_some(()));
 }
 
-/// A stale password that is presented often enough to be told of. The directory sees the first, once.
+/// Sends a stale password often enough that it is reported. Only the first attempt reaches the directory.
 fn refused_and_listed(proxies: &Proxies<'_>, place: SocketAddr, name: &str) {
     for _ in 0..3 {
         assert_eq!(login(place, name, "stale"), Outcome::Code(49), "at {place}");

@@ -11,9 +11,9 @@ use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::wait::Stopwatch;
 
 const PEOPLE: usize = 24;
-/// How long the directory takes over a bind: as good as always, one is in flight at each connection.
+/// How long the directory takes to answer a bind, so that each connection almost always has one in flight.
 const DELAY: Duration = Duration::from_millis(600);
-/// The kubelet kills after this, long after the test has given up waiting.
+/// The kubelet kills the pod after this time, long after the test has given up waiting.
 const GRACE: Duration = Duration::from_secs(600);
 
 fn person(number: usize) -> String {

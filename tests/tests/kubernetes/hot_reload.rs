@@ -1,4 +1,4 @@
-//! Scenario 6: another TTL, another directory server and another authority arrive at pods that go on running.
+//! Scenario 6: a new TTL, a new directory server, and a new CA reach pods that keep running.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use bindproxy_tests::kubernetes::{Clients, Proxies, Upstream, figures, with_name
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait::Stopwatch;
 
-/// A changed field of the spec serves in every pod, no container starts again and no connection ends.
+/// A changed field of the spec takes effect in every pod, without restarting a container or closing a connection.
 #[test]
 fn a_new_ttl_and_a_new_directory_apply_without_a_restart() {
     with_namespace("hot-reload", |namespace| {
@@ -26,7 +26,7 @@ fn a_new_ttl_and_a_new_directory_apply_without_a_restart() {
         assert_eq!(login(proxies.addresses()[0], &phone, "stale"), Outcome::Code(49));
 
         applied(&proxies, "another TTL", "spec: {cache: {ttlSeconds: 2, firstTTLSeconds: 2}}");
-        // What was remembered keeps its time, so another password shows what time it gets now.
+        // Failures that are already cached keep their TTL, so use another password to see the new TTL.
         assert_eq!(login(proxies.addresses()[0], &phone, "stale too"), Outcome::Code(49));
         assert_eq!(directory.slapd.binds(&phone), 2, "one bind for each of two passwords");
         proxies.until("the new TTL", PATIENCE, || {
@@ -53,10 +53,10 @@ fn a_new_ttl_and_a_new_directory_apply_without_a_restart() {
     });
 }
 
-/// Pods believe the authorities that the ConfigMap of another owner holds now: the second as soon as it is beside the
-/// first, the first no longer when it is gone.
+/// Pods trust the CAs that a ConfigMap with another owner currently holds: the second CA as soon as it is added, and
+/// the first no longer once it is removed.
 #[test]
-fn a_new_authority_applies_without_a_restart() {
+fn a_new_ca_applies_without_a_restart() {
     with_namespace("rotate-ca", |namespace| {
         let first = Upstream::shared();
         let second = Upstream::start(Settings::default());
@@ -99,7 +99,7 @@ fn a_new_authority_applies_without_a_restart() {
     });
 }
 
-/// Patches, and waits until every pod says that it runs with that.
+/// Patches the spec, and waits until every pod reports that it has applied the change.
 fn applied(proxies: &Proxies<'_>, what: &str, patch: &str) {
     let watch = Stopwatch::start();
     proxies.patch(patch);

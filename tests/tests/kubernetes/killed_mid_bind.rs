@@ -1,4 +1,4 @@
-//! Scenario 3: a pod ends without a word while the directory takes its time over a bind.
+//! Scenario 3: a pod dies without notice while the directory is slow to answer a bind.
 
 use std::net::SocketAddr;
 use std::thread::{self, JoinHandle};
@@ -14,12 +14,12 @@ use bindproxy_tests::wait::{self, Stopwatch};
 
 const ALICE: &str = "uid=alice,ou=people,dc=example,dc=org";
 const BOB: &str = "uid=bob,ou=people,dc=example,dc=org";
-/// How long the directory takes over a bind.
+/// How long the directory takes to answer a bind.
 const DELAY: Duration = Duration::from_secs(2);
-/// Devices with a stale password that the victim alone was asked about.
+/// The number of devices that sent their stale password only to the pod that dies.
 const DEVICES: usize = 20;
 
-/// `kubectl delete pod --grace-period=0 --force`: its successor may come while it still ends.
+/// `kubectl delete pod --grace-period=0 --force`: the successor may start while the pod is still terminating.
 #[test]
 fn no_client_hangs_when_its_pod_is_deleted_by_force() {
     a_pod_ends("forced-delete", |outcome| outcome != Outcome::TimedOut, Pod::delete_at_once);
@@ -44,8 +44,8 @@ fn login_aside(target: SocketAddr, name: &'static str, password: &'static str) -
     thread::spawn(move || login(target, name, password))
 }
 
-/// What the pod knew, the others know; a login that it held is good at another; and whoever comes in its place knows
-/// everything before it is Ready.
+/// The other pods know what the dying pod knew, a login that it had in flight succeeds at another pod, and its
+/// replacement knows everything before it is Ready.
 fn a_pod_ends(test: &str, cut_short: impl Fn(Outcome) -> bool, end: impl Fn(&Pod)) {
     with_namespace(test, |namespace| {
         let mut options = Options::default();
@@ -68,7 +68,7 @@ fn a_pod_ends(test: &str, cut_short: impl Fn(Outcome) -> bool, end: impl Fn(&Pod
         wait::until_true("both binds to reach the directory", PATIENCE, || {
             directory.binds(ALICE) == 1 && directory.binds(BOB) == 1
         });
-        // It is made to wait for the verdict that the victim is about to get.
+        // This login has to wait for the verdict that the dying pod is about to get.
         let waiting = login_aside(here, BOB, "stale");
 
         let watch = Stopwatch::start();
@@ -84,7 +84,7 @@ fn a_pod_ends(test: &str, cut_short: impl Fn(Outcome) -> bool, end: impl Fn(&Pod
         if stale != Outcome::Code(49) {
             assert!(cut_short(stale.clone()), "the stale password at the victim: {stale}");
         }
-        // A verdict that nobody lived to hear has to be asked for once more, and no more than that.
+        // If the verdict was lost with the pod, the directory is asked once more, but only once.
         let most = if stale == Outcome::Code(49) { 1 } else { 2 };
         assert!(directory.binds(BOB) <= most, "{} binds, {stale} at the victim", directory.binds(BOB));
         let learned = directory.binds(BOB);
@@ -105,7 +105,7 @@ fn a_pod_ends(test: &str, cut_short: impl Fn(Outcome) -> bool, end: impl Fn(&Pod
             Some(pod)
         });
         figures::record_seconds(&format!("{test}: until another pod is ready in its place"), watch.elapsed());
-        // The verdict on the bind in the middle of which it all happened may have come after the successor's snapshot.
+        // The verdict on the interrupted bind may have arrived after the successor's snapshot.
         let watch = Stopwatch::start();
         wait::until_true("the successor to hear of what came after its snapshot", PATIENCE, || {
             entries(&successor) == entries(&survivor)

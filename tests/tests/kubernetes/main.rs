@@ -1,4 +1,4 @@
-//! What needs an API server or a whole cluster, that of `KUBECONFIG`. README.md says how a test is written.
+//! Tests that need an API server or a whole cluster, taken from `KUBECONFIG`. README.md says how to write one.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 

@@ -9,8 +9,8 @@ use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
 use bindproxy_tests::kubernetes::{Clients, Namespace, Upstream, with_namespace};
 
-/// Ours is put right, others' stays, and a restart by `kubectl rollout restart` is a restart. A restore from a
-/// backup keeps the pods.
+/// The operator restores its own fields and keeps those of others, and `kubectl rollout restart` restarts the pods. A
+/// restore from a backup keeps the pods.
 #[test]
 fn the_operator_restores_its_own_fields_and_keeps_those_of_others() {
     with_namespace("manual", |namespace| {
@@ -23,7 +23,7 @@ fn the_operator_restores_its_own_fields_and_keeps_those_of_others() {
         let done = |arguments: &[&str]| drop(namespace.must(arguments));
         let set = || namespace.get::<StatefulSet>("corp").expect("the StatefulSet");
 
-        // What others add.
+        // Add fields that the operator does not own.
         done(&["annotate", "statefulset", "corp", "example.net/note=mine"]);
         done(&["label", "service", "corp", "team=directory"]);
         done(&["annotate", "configmap", "corp-config", "example.net/note=mine"]);
@@ -113,7 +113,8 @@ fn restored(namespace: &Namespace, spec: &str) {
     let owners = namespace.must(&["get", kinds, "--selector", "app.kubernetes.io/instance=corp", "-o", owners]);
     assert_eq!(owners.trim(), format!("{};", proxies.get().uid().expect("a UID")).repeat(7));
 
-    // What the spec no longer has goes, although the restore has written it. So does a partition, for OnDelete.
+    // Fields that the spec no longer has are removed, although the restore wrote them. So is a rollout partition, for
+    // OnDelete.
     let canary = r#"{"spec": {"updateStrategy": {"rollingUpdate": {"partition": 2}}}}"#;
     namespace.must(&["patch", "statefulset", "corp", "--patch", canary]);
     proxies.patch("spec: {rollout: {type: OnDelete}, listeners: [{name: ldap, port: 1389, tls: Disabled}]}");

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use bindproxy_tests::kubernetes::cluster::{Shared, shared};
 use bindproxy_tests::kubernetes::kubectl::{kubectl, must};
 
-/// A namespace of a test's own, that goes with it.
+/// A namespace for one test, which is deleted when the test ends.
 pub(crate) struct Namespace(pub(crate) String, #[expect(dead_code, reason = "held")] Shared);
 
 impl Namespace {
@@ -20,7 +20,8 @@ impl Namespace {
 
 impl Drop for Namespace {
     fn drop(&mut self) {
-        // Objects go before it, so that they also go where nothing collects the contents of namespaces.
+        // Delete the objects before the namespace, so that they are also removed on a server where no controller
+        // empties namespaces.
         let _gone = kubectl(&["delete", "bindproxies", "--all", "--namespace", &self.0, "--wait=false"]);
         let _gone = kubectl(&["delete", "namespace", &self.0, "--wait=false"]);
     }

@@ -9,7 +9,7 @@ use bindproxy_tests::kubernetes::{Namespace, Upstream, with_namespace};
 
 const KINDS: &str = "bindproxies,statefulsets,services,configmaps,serviceaccounts,secrets,poddisruptionbudgets,\
                      networkpolicies,pods,controllerrevisions,endpointslices,events";
-/// Three looks of the operator.
+/// Long enough for three reconciliations by the operator.
 const PEACE: Duration = Duration::from_secs(15);
 
 /// Quantities and numbers are written as a person would, not as the API server writes them back.
@@ -30,8 +30,8 @@ fn the_operator_writes_nothing_while_nothing_changes() {
         for (kind, status) in [("UpstreamsHealthy", "True"), ("PeersConnected", "True"), ("Progressing", "False")] {
             proxies.condition(kind, status);
         }
-        // Whatever follows from becoming ready (the endpoints, the last events) has come when nothing changes for
-        // three looks; a BindProxy that is never left in peace fails here.
+        // All effects of becoming ready (the endpoints, the last events) have happened once nothing changes for three
+        // reconciliations. A BindProxy that never settles fails here.
         let quiet = Duration::from_secs(15);
         let mut last = versions(namespace);
         let mut since = bindproxy_tests::wait::Stopwatch::start();

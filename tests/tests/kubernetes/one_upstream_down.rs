@@ -27,13 +27,13 @@ fn policy() -> String {
     )
 }
 
-/// A directory that never locks, so that what is counted is what was asked.
+/// A directory that never locks, so that its failure count equals the failed binds that it received.
 fn counting() -> RunningDirectory {
     let policy = Policy { max_failures: None, ..Policy::default() };
     upstream::scripted_with(Options { policy, ..Options::default() })
 }
 
-/// dc1 before dc2: the second is asked only while the first is down.
+/// Lists dc1 before dc2, so that dc2 is used only while dc1 is down.
 fn listed(items: [String; 2]) -> String {
     let [first, second] = items.map(|item| item.trim_start_matches('{').to_owned());
     format!("upstreams: [{{priority: 0, {first}, {{priority: 1, {second}]")
@@ -56,7 +56,7 @@ fn healthy(proxies: &Proxies<'_>) {
     proxies.reason("UpstreamsHealthy", "True", "Healthy");
 }
 
-/// The scripted ways, one after the other: refused, silent, slow, answering 52.
+/// Tests the scripted failures in turn: refused connections, no answers, slow answers, and result code 52.
 #[test]
 fn logins_fail_over_from_a_refusing_silent_slow_or_unavailable_directory() {
     with_namespace("one-down", |namespace| {
@@ -67,7 +67,7 @@ fn logins_fail_over_from_a_refusing_silent_slow_or_unavailable_directory() {
         healthy(&proxies);
         let service = proxies.service(389);
 
-        // Both are up: what one says is not asked of the other.
+        // While both directories are up, a bind that one answers is not sent to the other.
         assert_eq!(login(service, ALICE, "wrong at dc1"), Outcome::Code(49));
         assert_eq!(login(service, ALICE, "wrong at dc1"), Outcome::Code(49));
         assert_eq!((first.failures(ALICE), second.binds(ALICE)), (1, 0), "a 49 of dc1 is final");
@@ -145,12 +145,12 @@ impl Counts {
     }
 }
 
-/// What a lockout policy would have counted.
+/// Returns the number of failures that a lockout policy would have counted.
 fn refused_as_wrong(directory: &RunningDirectory) -> usize {
     directory.log(|log| log.records().iter().filter(|bind| bind.code == Some(49)).count())
 }
 
-/// Nothing was written to a directory that refuses: the very first login is good.
+/// No bind is written to a directory that refuses connections, so even the first login succeeds.
 fn refused(proxies: &Proxies<'_>, service: SocketAddr, first: &RunningDirectory, second: &RunningDirectory) {
     let counts = Counts::of(first, second);
     cluster().ask(first.refuse_connections());
@@ -167,7 +167,8 @@ fn refused(proxies: &Proxies<'_>, service: SocketAddr, first: &RunningDirectory,
     healthy(proxies);
 }
 
-/// Packets to it vanish: no answer to a connection, not even a refusal. A listener does that whose queue is full.
+/// An address that drops all packets, so that connections are neither accepted nor refused. A listener with a full
+/// queue behaves like that.
 struct Blackhole {
     listener: TcpListener,
     _queued: Vec<TcpStream>,
@@ -183,7 +184,7 @@ impl Blackhole {
                 let socket =
                     socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).expect("a socket");
                 socket.set_nonblocking(true).expect("a socket that does not wait");
-                // It is queued, or already waits for ever as the proxies will.
+                // This connection either is queued, or already hangs as those of the proxies will.
                 let _under_way = SockRef::from(&socket).connect(&address);
                 TcpStream::from(socket)
             })
@@ -196,8 +197,8 @@ impl Blackhole {
     }
 }
 
-/// A directory behind a hole in the network, and one whose certificate is not the right one: found out before a bind is
-/// written, so that clients notice nothing.
+/// One directory is unreachable because its packets are dropped, and another has the wrong certificate. Both faults are
+/// detected before a bind is written, so clients notice nothing.
 #[test]
 fn logins_fail_over_from_a_blackholed_directory_or_a_bad_certificate() {
     with_namespace("one-out-of-reach", |namespace| {

@@ -30,10 +30,11 @@ pub(crate) const MONITORING: &str = "monitoring.coreos.com/v1";
 pub(crate) const CERT_MANAGER: &str = "cert-manager.io/v1";
 /// A name that only clients outside the cluster use.
 const OUTSIDE: &str = "ldap.corp.example";
-/// The operator asks for kinds once a minute, and looks at each BindProxy every few seconds.
+/// The operator discovers the available kinds once a minute, and reconciles each BindProxy every few seconds.
 const NOTICED: Duration = Duration::from_secs(180);
 
-/// It runs beside others, so no other test outside `without_others` may depend on whether these kinds exist.
+/// This test runs concurrently with others, so no other test outside `without_others` may depend on whether these kinds
+/// exist.
 #[test]
 fn the_published_crds_keep_every_field_that_the_operator_writes() {
     with_namespace("others-kinds", |namespace| {
@@ -57,7 +58,7 @@ monitoring:
             proxies.reason("Accepted", "False", "CertManagerMissing");
         }
 
-        // Installed later, they are found without a restart.
+        // CRDs that are installed later are discovered without a restart.
         let definitions = definitions::make();
         let watch = Stopwatch::start();
         proxies.condition_within("Accepted", "True", None, NOTICED);
@@ -77,7 +78,7 @@ monitoring:
         };
         assert_eq!(outside(), 0, "by the name that was asked for");
 
-        // What the definitions add by default is no reason to write anything again.
+        // Defaults that the CRDs add must not cause the operator to write the objects again.
         let (versions, applied) = (versions(namespace), applies(namespace));
         // The operator's counter of reconciles includes the BindProxies of other tests.
         std::thread::sleep(Duration::from_secs(4 * u64::from(RESYNC_SECONDS)));
@@ -94,7 +95,8 @@ monitoring:
         });
         expect_kept(namespace, wanted(&proxies).service_monitor.as_ref());
 
-        // Somebody removes the others' operators and all that is theirs. Pods go on, and the status says what is missing.
+        // The third-party operators and their CRDs are removed. The pods keep running, and the status says what is
+        // missing.
         let before = proxies.incarnations();
         let confused = confused_looks();
         definitions.remove();
@@ -112,7 +114,7 @@ monitoring:
     });
 }
 
-/// The objects of the operator for this BindProxy, of the operator's own code.
+/// Returns the objects that the operator's own code generates for this BindProxy.
 fn wanted(proxies: &Proxies<'_>) -> Objects {
     let stored = proxies.get();
     let identity = Identity::of(&stored).expect("a stored object");
@@ -123,7 +125,8 @@ fn wanted(proxies: &Proxies<'_>) -> Objects {
     build(&validated).expect("its objects")
 }
 
-/// The object is there, with every field; and the API server, when it is strict, knows all of them and no other.
+/// Asserts that the object exists with every field, and that the API server's strict validation accepts these fields
+/// and no unknown ones.
 fn expect_kept(namespace: &Namespace, wanted: Option<&DynamicObject>) {
     let wanted = serde_json::to_value(wanted.expect("it was asked for")).expect("JSON");
     let text = |field: &str| wanted[field].as_str().expect("a text").to_owned();
@@ -138,19 +141,19 @@ fn expect_kept(namespace: &Namespace, wanted: Option<&DynamicObject>) {
 
 pub(crate) fn expect_known(namespace: &Namespace, object: &Value) {
     let mut object = object.clone();
-    // One that is not there yet, in a namespace of this test.
+    // Use a name that does not exist yet, in this test's namespace.
     object["metadata"]["name"] = json!("strictly");
     object["metadata"]["namespace"] = json!(namespace.name());
     let tried = strictly(namespace, &object).unwrap_or_else(|error| panic!("{error}\n{object:#}"));
     let lost = lost(&object, &tried);
     assert!(lost.is_empty(), "{}", lost.join("\n"));
-    // Otherwise none of this would say anything.
+    // Check that validation rejects an unknown field, or the checks above would prove nothing.
     object["spec"]["misspelt"] = json!("x");
     let refused = strictly(namespace, &object).expect_err("a field that nobody knows");
     assert!(refused.contains("unknown field \"spec.misspelt\""), "{refused}");
 }
 
-/// In place of cert-manager: a certificate as the Certificate in the cluster asks for it.
+/// Stands in for cert-manager, and issues the certificate that the Certificate in the cluster requests.
 fn issue(namespace: &Namespace, objects: &Objects) -> Scratch {
     let name = objects.certificate.as_ref().and_then(|object| object.metadata.name.as_deref()).expect("a Certificate");
     let certificate = kept(namespace.name(), CERT_MANAGER, "Certificate", name).expect("a Certificate");
@@ -162,7 +165,7 @@ fn issue(namespace: &Namespace, objects: &Objects) -> Scratch {
     scratch
 }
 
-/// The versions of the operator's objects of others' kinds.
+/// Returns the versions of the operator's objects of third-party kinds.
 fn versions(namespace: &Namespace) -> Vec<String> {
     let columns = "jsonpath={range .items[*]}{.kind}/{.metadata.name} {.metadata.resourceVersion}{\"\\n\"}{end}";
     let kinds = "podmonitors.monitoring.coreos.com,prometheusrules.monitoring.coreos.com,certificates.cert-manager.io";
@@ -173,7 +176,8 @@ fn versions(namespace: &Namespace) -> Vec<String> {
     found
 }
 
-/// Looks that failed because there was no such kind; the operator looks for kinds once a minute.
+/// Returns the number of reconciliations that failed because a kind did not exist. The operator discovers kinds once a
+/// minute.
 fn confused_looks() -> usize {
     installation::log().matches("404 page not found").count()
 }

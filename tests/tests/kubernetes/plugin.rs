@@ -1,4 +1,4 @@
-//! `kubectl bindproxy` for somebody who has only the rights of `deploy/examples/kubernetes/plugin-rights.yaml`.
+//! `kubectl bindproxy` for a user who has only the permissions in `deploy/examples/kubernetes/plugin-rights.yaml`.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -124,7 +124,7 @@ fn every_command_works_with_the_documented_rights_and_the_bundle_has_no_names() 
 }
 
 #[test]
-fn with_a_wrong_authority_the_servers_are_never_called_healthy_and_status_says_why() {
+fn with_a_wrong_ca_the_servers_are_never_reported_healthy_and_status_says_why() {
     with_namespace("plugin-ca", |namespace| {
         let scratch = Scratch::new("authority");
         let other = std::fs::read_to_string(&Authority::new(&scratch.join("tls")).ca_file).expect("its certificate");
@@ -145,7 +145,8 @@ fn with_a_wrong_authority_the_servers_are_never_called_healthy_and_status_says_w
     });
 }
 
-/// The mistakes that a directory server shows. Each upstream of the BindProxy has another one.
+/// Covers the configuration mistakes that show when connecting to a directory server. Each upstream of the BindProxy
+/// has a different one.
 #[test]
 fn check_names_each_mistake_and_the_field_that_corrects_it() {
     with_namespace("plugin-check", |namespace| {
@@ -191,7 +192,7 @@ fn check_names_each_mistake_and_the_field_that_corrects_it() {
         with_certificate(&mut directory.slapd, SELF_SIGNED);
         expect(&[("good", "set tls.pinnedCertificate to")]);
 
-        // What the operator refuses has no pod that could be asked.
+        // A BindProxy that the operator rejects has no pod to query.
         namespace.bind_proxy("typo", &format!("upstreams: [{}]", directory.ldaps("dc1", "directory")));
         namespace.proxies("typo").condition("Accepted", "False");
         let answer = helpdesk.asks(&["check", "typo"]);

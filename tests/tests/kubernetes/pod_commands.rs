@@ -1,5 +1,5 @@
-//! What a person asks a pod: the program's own commands by `kubectl exec`, and its API by `kubectl port-forward`. Neither
-//! needs a token, and nobody else gets in without one.
+//! How an administrator queries a pod: its commands through `kubectl exec`, and its API through `kubectl port-forward`.
+//! Neither needs a token, but all other access does.
 
 use serde_json::Value;
 
@@ -27,7 +27,7 @@ fn status_offenders_explain_and_flush_work_by_kubectl_exec() {
         let status: Value = serde_json::from_str(&exec(namespace, &["status", "-o", "json"])).expect("JSON");
         assert_eq!(status["version"], env!("CARGO_PKG_VERSION"), "{status}");
 
-        // The name itself is only in what a person asks for by name; a list has hashes unless it is told otherwise.
+        // The name appears only in answers to queries by name. Lists show hashes unless configured otherwise.
         let offenders = exec(namespace, &["offenders"]);
         assert!(offenders.lines().count() >= 2, "{offenders}");
         let explained = exec(namespace, &["explain", &user]);
@@ -45,7 +45,7 @@ fn status_offenders_explain_and_flush_work_by_kubectl_exec() {
         }
         assert_eq!(directory.slapd.failures(&user), 2, "both pods had forgotten, and asked once");
 
-        // From anywhere but the pod itself the API wants a token; health and metrics do not.
+        // The API requires a token from anywhere but the pod itself. The health and metrics endpoints do not.
         let pod = proxies.pod(0);
         for (path, wanted) in [("/api/v1/status", 401), ("/metrics", 200), ("/statusz", 200)] {
             let answer = pod.http(path).map(|(code, _)| code);

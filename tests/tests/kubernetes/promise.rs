@@ -3,11 +3,11 @@
 use bindproxy_tests::kubernetes::{Log, Proxies, figures};
 use bindproxy_tests::slapd::Slapd;
 
-/// slapd's own counter and its log have one failed bind of this name, whatever many clients tried.
+/// Asserts that slapd's failure count and its log show one failed bind of this name, however many clients tried.
 ///
-/// A pod whose question to the owner of a name stays without an answer for 100 ms goes on without a lease, because a login
-/// that hangs is worse than one more attempt. On a machine that is busy enough that happens, the pods count it, and only
-/// by so much may slapd's counter be higher; never by more than the pods that there are.
+/// A pod that gets no answer from a name's coordinator within 100 ms proceeds without a lease, because a hanging login
+/// is worse than one more attempt. That can happen on a busy machine, and the pods count it. slapd's failure count may
+/// be higher only by that count, and never by more than the number of pods.
 pub(crate) fn counted_once(proxies: &Proxies<'_>, slapd: &Slapd, name: &str, log: &Log) {
     let (counted, asked) = (slapd.failures(name), slapd.binds(name));
     let unleased = proxies.metric("bindproxy_cluster_leases_total", &[("result", "unleased")]);

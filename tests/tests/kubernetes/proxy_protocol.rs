@@ -29,8 +29,8 @@ pub(crate) fn header(source: Ipv4Addr) -> Vec<u8> {
     octets
 }
 
-/// Connects, says `first` and binds: the code, or `None` when the connection is closed, be it with a notice, where there is
-/// no answer.
+/// Connects, sends `first`, and binds. Returns the result code, or `None` if the connection is closed without an
+/// answer, with or without a notice.
 pub(crate) fn bind_after(target: SocketAddr, first: &[u8], name: &str, password: &str) -> Option<u32> {
     let mut connection = Endpoint::tcp(target).connect();
     connection.try_send(first).ok()?;
@@ -39,7 +39,7 @@ pub(crate) fn bind_after(target: SocketAddr, first: &[u8], name: &str, password:
     (answer.message_id() == 1).then(|| answer.code())
 }
 
-/// Who is listed for this name, with the listener that they came through.
+/// Returns the sources that are listed for this name, each with the listener that it came through.
 pub(crate) fn sources(proxies: &Proxies<'_>, name: &str) -> Vec<(String, String)> {
     let pod = proxies.pod(0).name();
     let arguments = ["exec", &pod, "-c", "bindproxy", "--", "/bindproxy", "offenders", "--output", "json"];
@@ -58,8 +58,8 @@ pub(crate) fn closed(pod: &Pod, listener: &str, reason: &str) -> f64 {
     pod.metric("bindproxy_connections_closed_total", &[("listener", listener), ("reason", reason)])
 }
 
-/// The address in a header is the client's where the header comes from a network that is trusted; from anywhere else, or
-/// where none is expected, the connection is closed and nothing of it is believed or forwarded.
+/// The address in a header is used as the client's if the header comes from a trusted network. If it comes from
+/// anywhere else, or where none is expected, the connection is closed, and nothing from it is trusted or forwarded.
 #[test]
 fn the_proxy_header_is_accepted_from_trusted_networks_only() {
     with_namespace("proxy-protocol", |namespace| {
@@ -79,7 +79,7 @@ listeners:
         proxies.ready();
         let pod = proxies.pod(0);
 
-        // Through the load balancer. The first is the directory's own refusal, the second is ours.
+        // Through the load balancer. The directory rejects the first bind, and the proxy rejects the second.
         let believed = directory.slapd.add_user("proxied", "right");
         for _ in 0..3 {
             let code = bind_after(pod.address(TRUSTING), &header(CLIENT), &believed, "stale");
@@ -91,7 +91,8 @@ listeners:
             .until("the client to be listed", PATIENCE, || (sources(&proxies, &believed) == from_client).then_some(()));
         assert!(pod.log().contains(&CLIENT.to_string()), "the log of a pod at level debug tells the client");
 
-        // From somebody who is no load balancer, at the pod and through the Service; and where no header is expected.
+        // Send a header from a client that is not a load balancer, both to the pod and through the Service, and to a
+        // listener that expects no header.
         let forged = directory.slapd.add_user("forged", "right");
         let through_service = proxies.service(DISTRUSTING);
         for target in [pod.address(DISTRUSTING), through_service, pod.address(LDAP)] {
@@ -100,7 +101,7 @@ listeners:
                 assert_eq!(code, None, "a header at {target}");
             }
         }
-        // A listener that expects a header serves nobody without one.
+        // A listener that expects a header serves no client without one.
         assert_eq!(bind_after(pod.address(DISTRUSTING), b"", &forged, "right"), None);
         assert_eq!(directory.slapd.binds(&forged), 0, "nothing of it reached the directory");
         proxies.until("three closed connections to be counted", PATIENCE, || {
@@ -112,7 +113,7 @@ listeners:
             assert!(!metrics.contains(&FORGED.to_string()) && !metrics.contains(&CLIENT.to_string()));
         }
 
-        // A client that comes by itself is listed under its own address.
+        // A client that connects without the load balancer is listed under its own address.
         for _ in 0..3 {
             assert_eq!(bind_after(pod.address(LDAP), b"", &forged, "stale"), Some(49));
         }

@@ -3,7 +3,7 @@
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
 use bindproxy_tests::kubernetes::{Upstream, with_namespace};
 
-/// Three pods, every condition as a person would like it, and a login through the Service.
+/// Expects three pods, all conditions healthy, and a successful login through the Service.
 #[test]
 fn three_replicas_become_ready_and_serve_after_one_apply() {
     with_namespace("quick-start", |namespace| {

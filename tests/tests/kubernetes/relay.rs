@@ -1,4 +1,4 @@
-//! A port of the Service leads to servers that speak no LDAP: to the first, and to the second while the first is gone.
+//! A Service port relays to non-LDAP servers: to the first one, or to the second while the first is down.
 
 use std::net::SocketAddr;
 
@@ -8,7 +8,7 @@ use bindproxy_tests::scrape;
 use k8s_openapi::api::core::v1::Service;
 use serde_json::Value;
 
-/// The servers are the admin ports of another BindProxy, because each pod tells its name there.
+/// The servers are the admin ports of another BindProxy, because each pod reports its name there.
 const SERVERS: &str = "servers";
 
 fn target(namespace: &Namespace, ordinal: u32, priority: u32) -> String {
@@ -24,7 +24,7 @@ fn who_answers(relay: SocketAddr) -> Option<String> {
 }
 
 #[test]
-fn a_port_of_the_service_leads_to_the_first_server_that_answers() {
+fn a_relay_port_forwards_to_the_first_server_that_answers() {
     with_namespace("relay", |namespace| {
         let directory = upstream::scripted();
         let servers = format!("replicas: 2\nupstreams: [{}]", upstream::clear("dc1", directory.addr()));

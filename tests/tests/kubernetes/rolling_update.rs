@@ -16,10 +16,10 @@ const TAG: &str = "e2e-another-name";
 /// Three pods, each with its pause before SIGTERM, its drain, its start and `minReadySeconds`.
 const LIMIT: Duration = Duration::from_secs(240);
 
-/// At every moment all pods but one are ready, everybody who may log in does, and the directory hears of each stale password
-/// once in all that time: the pods hand on what they know.
+/// At most one pod is unready at any time, and every valid login succeeds. Each stale password reaches the directory
+/// only once in the whole update, because the pods pass on their cache.
 #[test]
-fn a_rolling_update_under_load_fails_no_login_and_forgets_no_failure() {
+fn a_rolling_update_under_load_fails_no_login_and_loses_no_cached_failure() {
     with_namespace("rolling-update", |namespace| {
         let directory = Upstream::shared();
         let spec = format!("replicas: {REPLICAS}\nupstreams: [{}]", directory.clear("dc1"));

@@ -1,5 +1,5 @@
-//! Scenario 16: Secrets are rotated under pods that go on running: the listeners' certificate, the proxy's own certificate
-//! at a directory, the cluster's authority and certificate, and the hashing key.
+//! Scenario 16: Secrets are rotated under pods that go on running: the listeners' certificate, the proxy's own
+//! certificate at a directory, the cluster's CA and certificate, and the hashing key.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait::Stopwatch;
 
-/// New connections meet the new certificate, those that are open go on.
+/// New connections get the new certificate, and open connections keep working.
 #[test]
 fn the_listener_certificate_is_rotated_without_a_restart() {
     with_namespace("rotate-server", |namespace| {
@@ -64,7 +64,7 @@ fn the_listener_certificate_is_rotated_without_a_restart() {
     });
 }
 
-/// The directory wants a certificate of the proxy and does not know the authority of its first one.
+/// The directory requires a client certificate from the proxy, and does not trust the CA of the proxy's first one.
 #[test]
 fn the_client_certificate_for_a_directory_is_rotated_without_a_restart() {
     with_namespace("rotate-client", |namespace| {
@@ -102,7 +102,7 @@ fn the_client_certificate_for_a_directory_is_rotated_without_a_restart() {
         });
         figures::record_seconds("rotation: certificate at a directory, until every pod is let in", watch.elapsed());
         proxies.ready().condition("UpstreamsHealthy", "True");
-        // From one good one to another: nobody notices.
+        // Replacing one valid certificate with another does not affect clients.
         let storm = Clients::at(proxies.addresses(), &user, "right").count(2).connecting_anew().start();
         storm.until(4);
         let reloads = reloads(&proxies);
@@ -117,9 +117,9 @@ fn the_client_certificate_for_a_directory_is_rotated_without_a_restart() {
     });
 }
 
-/// In the three documented steps pods never refuse each other, and what they know stays known.
+/// During the three documented steps, the pods never reject each other and keep their cache.
 #[test]
-fn the_cluster_authority_and_certificate_are_rotated_without_a_restart() {
+fn the_cluster_ca_and_certificate_are_rotated_without_a_restart() {
     with_namespace("rotate-cluster", |namespace| {
         let directory = Upstream::shared();
         let phone = directory.slapd.add_user("rotate-cluster", "right");
@@ -147,14 +147,14 @@ fn the_cluster_authority_and_certificate_are_rotated_without_a_restart() {
                 let all = ends.as_array().expect("a list");
                 all.iter().find(|one| one["role"] == role).map(|one| one["notAfter"].clone()).unwrap_or_default()
             };
-            // The operator's do not expire, and those of these tests end with the year 4096.
+            // The operator's certificates do not expire, and those of these tests expire in the year 4096.
             for role in ["cluster", "cluster-ca"] {
                 assert!(of(role).as_str().unwrap_or_default().starts_with("4096"), "{pod}: {role} ends {}", of(role));
             }
         }
         assert_eq!(proxies.incarnations(), before, "pods and their restarts");
 
-        // One that comes now knows nothing but the new ones, and is let in and told.
+        // A pod that starts now has only the new certificates. It is admitted to the cluster and receives the cache.
         let newcomer = proxies.pod(2);
         let elsewhere: Vec<_> = proxies.addresses().into_iter().take(2).collect();
         storm.retarget(elsewhere);
@@ -173,7 +173,8 @@ fn the_cluster_authority_and_certificate_are_rotated_without_a_restart() {
     });
 }
 
-/// The keys of the Secret reach the pods. What is new while pods have different keys is tested without Kubernetes.
+/// The keys in the Secret reach the pods. Failures that are cached while pods have different keys are tested without
+/// Kubernetes.
 #[test]
 fn the_hashing_key_is_rotated_without_a_restart() {
     with_namespace("rotate-key", |namespace| {
@@ -196,7 +197,7 @@ fn the_hashing_key_is_rotated_without_a_restart() {
     });
 }
 
-/// Changes the cluster's Secret, and waits until every pod has taken it over; they stay connected all the time.
+/// Changes the cluster's Secret, and waits until every pod has loaded it. The pods stay connected throughout.
 fn step(proxies: &Proxies<'_>, data: Value) {
     let before = reloads(proxies);
     change(proxies.namespace(), data);
@@ -216,7 +217,7 @@ fn reloads(proxies: &Proxies<'_>) -> Vec<f64> {
     proxies.pods().iter().map(count).collect()
 }
 
-/// Waits until each pod has read its files once more, looking at something else meanwhile.
+/// Waits until each pod has reloaded its files, and runs another check meanwhile.
 fn taken_over(proxies: &Proxies<'_>, before: &[f64], mut meanwhile: impl FnMut()) {
     let watch = Stopwatch::start();
     proxies.until("every pod to read its files again", PATIENCE, || {
@@ -240,7 +241,7 @@ fn whole(proxies: &Proxies<'_>) {
             members.iter().filter(|member| member["state"] == "alive").count()
         };
         let pods = proxies.pods();
-        // Whether a member lists itself is not this test's matter.
+        // This test does not care whether a member lists itself.
         (pods.len() == 3 && pods.iter().all(|pod| alive(&pod.statusz()) >= 2)).then_some(())
     });
     assert_connected(proxies);

@@ -1,4 +1,4 @@
-//! Scenario 17: `kubectl scale` from 1 to 5 and down to 2 while a stale password storms.
+//! Scenario 17: `kubectl scale` from 1 to 5 and down to 2 while many clients send a stale password.
 
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 
@@ -9,10 +9,10 @@ use bindproxy_tests::wait::Stopwatch;
 
 use crate::promise::counted_once;
 
-/// Pods that come know what is known before they are Ready; pods that go leave nobody waiting for them; and the directory
-/// hears of the stale password once in all that time.
+/// New pods have the cache before they are Ready, and no client waits for a pod that has left. The stale password
+/// reaches the directory only once in the whole test.
 #[test]
-fn scaling_up_and_down_under_a_storm_keeps_the_cache() {
+fn scaling_up_and_down_under_load_keeps_the_cache() {
     with_namespace("scale", |namespace| {
         let directory = Upstream::shared();
         let proxies = namespace.bind_proxy("corp", &format!("replicas: 1\nupstreams: [{}]", directory.clear("dc1")));
@@ -22,7 +22,7 @@ fn scaling_up_and_down_under_a_storm_keeps_the_cache() {
 
         let phone = directory.slapd.add_user("scale", "right");
         let service = vec![proxies.service(389)];
-        // Devices that connect anew find pods that come, and are sent elsewhere by pods that go.
+        // Devices that reconnect reach the new pods, and move to other pods when theirs is removed.
         let storm = Clients::at(service, &phone, "stale").count(20).connecting_anew().retrying().start();
         storm.until(50);
 
@@ -67,7 +67,7 @@ fn scaling_up_and_down_under_a_storm_keeps_the_cache() {
     });
 }
 
-/// Every pod knows all others alive, and suspects nobody.
+/// Waits until every pod sees all others as alive, and none as suspect.
 fn agreed(proxies: &bindproxy_tests::kubernetes::Proxies<'_>, count: usize) {
     proxies.until(&format!("{count} pods that see each other and suspect nobody"), PATIENCE, || {
         let pods = proxies.pods();

@@ -11,7 +11,7 @@ use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{LDAP_PORT, Outcome, login};
 use bindproxy_tests::kubernetes::{Upstream, with_namespace};
 
-/// Switched off, it says so, keeps its Service with its address, and comes back as it was.
+/// A BindProxy that is scaled to zero reports that, keeps its Service and its address, and comes back unchanged.
 #[test]
 fn the_service_keeps_its_address_through_scaling_to_zero_and_back() {
     with_namespace("scale-to-zero", |namespace| {
@@ -44,7 +44,7 @@ fn the_service_keeps_its_address_through_scaling_to_zero_and_back() {
         proxies.until("the end of the budget", PATIENCE, || {
             namespace.get::<PodDisruptionBudget>("corp").is_none().then_some(())
         });
-        // From outside the cluster that is a refusal, or silence where nobody sends one back.
+        // From outside the cluster, connections are then refused, or time out if nothing sends a refusal.
         proxies.until("nobody to answer", PATIENCE, || {
             TcpStream::connect_timeout(&service, Duration::from_secs(2)).err().map(|error| println!("{error}"))
         });
@@ -64,7 +64,7 @@ fn the_service_keeps_its_address_through_scaling_to_zero_and_back() {
         for pod in proxies.pods() {
             assert_eq!(login(pod.address(LDAP_PORT), &user, "stale"), Outcome::Code(49), "{pod}");
         }
-        // Nobody was left who could remember.
+        // No pod was left to keep the cache.
         assert_eq!(directory.slapd.failures(&user), 1, "slapd's counter begins anew at a success");
         assert_eq!(directory.slapd.binds(&user), 4, "one failure and one login in each of its two lives");
     });

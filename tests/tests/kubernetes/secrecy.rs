@@ -8,10 +8,10 @@ const STALE: &str = "stale-Zibeline-2648";
 const RIGHT: &str = "right-Vavasour-5170";
 const LOUD: &str = "secrecy-Meerschaum";
 
-/// This also shows that the search finds what is there: a name is in the log of pods that are told not to hide names, and only
-/// there; a password is nowhere even then.
+/// This also proves that the search for secrets works: a name appears in the log only if the pods are configured not to
+/// hide names, and a password does not appear even then.
 #[test]
-fn names_are_shown_only_where_somebody_asked_for_them() {
+fn names_are_shown_only_if_the_spec_asks_for_them() {
     with_namespace("secrecy", |namespace| {
         let directory = Upstream::shared();
         let upstream = directory.clear("dc1");

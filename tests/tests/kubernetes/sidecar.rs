@@ -11,7 +11,7 @@ use bindproxy_tests::kubernetes::kubectl::{kubectl, kubectl_with_input};
 use bindproxy_tests::kubernetes::{Cluster, Namespace, Upstream, figures, injection, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
 
-/// Only a cluster that was started here has it on its nodes.
+/// Only a cluster that was started on this machine has this image on its nodes.
 const CLIENT: &str = "localhost/client:e2e";
 const SIDECAR: &str = "bindproxy";
 const INJECT: &str = "bindproxy.io/inject";
@@ -31,7 +31,7 @@ fn the_sidecar_of_the_example_serves_a_pod_and_a_job() {
     any(lacks = "own_cluster", lacks = "injection"),
     ignore = "needs a cluster that was started here and can inject sidecars"
 )]
-fn the_policy_of_the_chart_injects_it_into_pods_that_ask() {
+fn the_policy_of_the_chart_injects_the_sidecar_into_pods_that_request_it() {
     with_namespace("sidecar-injection", |namespace| {
         let policy = Policy::of(namespace, injection::version().expect("a cluster that injects"));
         namespace.apply(&configuration("bindproxy-sidecar", Upstream::shared()));
@@ -54,7 +54,7 @@ fn the_policy_of_the_chart_injects_it_into_pods_that_ask() {
         expected["initContainers"][0]["env"].as_array_mut().unwrap().push(token);
         assert_eq!(admitted(namespace, &with_secret), expected);
 
-        // Who does not ask is left alone, also in a namespace where others may.
+        // A pod that does not request the sidecar is left unchanged, even in a namespace where injection is enabled.
         let silent = pod("silent", restricted("true"));
         namespace.apply(&silent.to_string());
         let silent: Pod = namespace.get("silent").expect("the pod that was applied");
@@ -82,8 +82,8 @@ fn each_new_pod_tries_an_old_password_again_until_the_account_is_locked() {
     });
 }
 
-/// A pod template, given the one of an application, that has the sidecar; its configuration is `bindproxy-sidecar` unless
-/// the pod is named `wrong`.
+/// Adds the sidecar to an application's pod template. The sidecar's configuration is `bindproxy-sidecar`, unless the
+/// pod is named `wrong`.
 type Add<'a> = &'a dyn Fn(Value) -> Value;
 
 fn starts_first_ends_last_and_holds_no_job(namespace: &Namespace, add: Add<'_>) {
@@ -116,7 +116,7 @@ fn starts_first_ends_last_and_holds_no_job(namespace: &Namespace, add: Add<'_>) 
         is("Complete").then_some(())
     });
     figures::record_seconds("sidecar: a Job with five logins, from apply to Complete", watch.elapsed());
-    // A login that succeeds clears slapd's counter of failures; its log has the two that were right, and one stale.
+    // A successful login clears slapd's failure count, so check its log, which has two correct binds and one stale one.
     assert_eq!(directory.slapd.binds(&user), 3, "binds in slapd's log: five stale logins in one pod are one");
 
     let pods: Vec<Pod> = namespace.list();
@@ -128,7 +128,8 @@ fn starts_first_ends_last_and_holds_no_job(namespace: &Namespace, add: Add<'_>) 
     assert!(sidecar.started_at <= app.started_at, "{sidecar:?} starts before {app:?}");
     assert!(sidecar.finished_at >= app.finished_at, "{sidecar:?} ends after {app:?}");
 
-    // One that runs until it is told to end, and logs in once more when it is. slapd itself tells whether it could.
+    // This pod runs until it is terminated, and then logs in once more. slapd's own records show whether that
+    // succeeded.
     let leaver = directory.slapd.add_user(&format!("leaver-{unique}"), "right");
     let script =
         format!("trap 'sleep 2; {}; exit 0' TERM; while :; do sleep 3600 & wait $!; done", whoami(&leaver, "right"));
@@ -208,7 +209,7 @@ fn pod(name: &str, app: Value) -> Value {
     })
 }
 
-/// The pod with what the snippet adds to a pod.
+/// Returns the pod with the additions from the documented snippet.
 fn with_snippet(mut pod: Value) -> Value {
     let snippet: Value = serde_saphyr::from_str(&documented("restartPolicy: Always")).expect("the snippet is YAML");
     let spec = &snippet["spec"];
@@ -247,7 +248,7 @@ fn documented(text: &str) -> String {
     example.split("\n---\n").find(|object| object.contains(text)).expect(text).to_owned()
 }
 
-/// The policy, as the chart renders it, for one namespace alone. It goes when this is dropped.
+/// The injection policy, as the chart renders it, for a single namespace. It is deleted when this is dropped.
 pub(crate) struct Policy(String);
 
 impl Policy {
@@ -282,7 +283,7 @@ impl Policy {
         Self(format!("{name}-sidecar"))
     }
 
-    /// The API server takes a policy up a moment after it was stored.
+    /// The API server starts applying a policy a moment after it was stored.
     pub(crate) fn until_it_holds(&self, namespace: &Namespace) {
         let asking = asking(pod("dry", restricted("true")), None);
         namespace

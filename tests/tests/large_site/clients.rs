@@ -28,7 +28,7 @@ impl Service {
         Self { clients, ..self }
     }
 
-    /// Gives each person one turn at a member. Returns for how many `visit` was true.
+    /// Visits a member once for each person. Returns for how many people `visit` was true.
     pub(crate) fn spread(&mut self, people: Range<usize>, visit: impl Fn(Person, &Endpoint) -> bool + Sync) -> usize {
         let choices: Vec<usize> = people.clone().map(|_| self.random.random_range(0..self.members.len())).collect();
         in_parallel(

@@ -42,7 +42,8 @@ pub(crate) fn memory(what: &str, site: &Site) -> f64 {
     peak
 }
 
-/// Prints how long `offenders --locked` takes. Nobody locks while the index is off, so it stays valid.
+/// Prints how long `offenders --locked` takes. No account is locked while the index is disabled, so the index stays
+/// valid.
 pub(crate) fn search_for_locks(slapd: &mut Slapd) {
     const ROUNDS: usize = 9;
     let mut unindexed = directory::settings();

@@ -51,7 +51,8 @@ pub(crate) fn settings() -> Settings {
     }
 }
 
-/// Starts a directory whose failures and locks outlast the run, so that its speed does not change who locks, or how often.
+/// Starts a directory whose failures and lockouts outlast the run, so that the speed of the run does not affect which
+/// accounts are locked, or how often.
 pub(crate) fn start(accounts: usize) -> Slapd {
     let entries = (0..accounts).map(|number| Person(number).entry()).collect();
     let slapd = Slapd::start(&Settings { entries, ..settings() });

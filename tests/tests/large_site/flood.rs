@@ -12,7 +12,7 @@ use crate::{clients, costs, options};
 
 /// The bound that `docs/bench.md` states.
 const MAX_PEAK_MB: f64 = 200.0;
-/// That of a BindProxy.
+/// The cache size of a BindProxy.
 const MAX_ENTRIES: usize = 100_000;
 
 #[test]
@@ -37,7 +37,7 @@ fn invented_names_take_bounded_memory() {
 
 #[test]
 #[ignore = "a measurement: make large-site"]
-fn the_traffic_of_invented_names_between_members() {
+fn measure_the_cluster_traffic_caused_by_invented_names() {
     let names = options::accounts() / 10;
     let slapd = directory::start(0);
     let site = Site::start(&slapd, 3, "");

@@ -18,7 +18,7 @@ pub(crate) struct Explained {
     pub(crate) with_source: usize,
 }
 
-/// Asks the members in turn about owners from the whole range.
+/// Asks the members in turn about users from the whole range.
 pub(crate) fn explain(site: &Site, owners: usize) -> Explained {
     let mut explained = Explained::default();
     for (caller, member) in (0..CALLERS).zip(site.members.iter().cycle()) {

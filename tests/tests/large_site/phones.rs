@@ -1,11 +1,11 @@
-//! Phones that go on sending their owners' first password.
+//! Phones that keep sending their users' first password.
 
 use std::net::Ipv4Addr;
 
 use crate::clients::{self, Service};
 use crate::directory::{self, Person};
 
-/// Enough to lock directly, although hardly any member sees five of them.
+/// Enough attempts to lock an account without the proxy, although hardly any member sees five of them.
 pub(crate) const TRIES: usize = 8;
 
 pub(crate) fn address(owner: Person) -> Ipv4Addr {

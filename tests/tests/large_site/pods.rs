@@ -7,7 +7,7 @@ use crate::{costs, options};
 
 #[test]
 #[ignore = "a measurement: make large-site"]
-fn the_memory_after_everybody_has_logged_in() {
+fn measure_memory_after_all_users_have_logged_in() {
     let accounts = options::accounts();
     let slapd = directory::start(accounts);
     let site = Site::of_pods(&slapd);
@@ -21,7 +21,7 @@ fn the_memory_after_everybody_has_logged_in() {
 
 #[test]
 #[ignore = "a measurement: make large-site"]
-fn the_cpu_of_a_refusal_among_500_names() {
+fn measure_the_cpu_time_of_a_cached_rejection_with_500_names() {
     const NAMES: usize = 500;
     const REFUSALS: usize = 90_000;
     let slapd = directory::start(NAMES);

@@ -17,7 +17,7 @@ use crate::options;
 /// The limit in `deploy/examples/sidecars/wiki.yaml`.
 const LIMIT_BYTES: u64 = 128 << 20;
 const MAX_IDLE_BYTES: u64 = 30_000_000;
-/// Three rounds of comparisons.
+/// Three rounds of anti-entropy.
 const IDLE_TIME: Duration = Duration::from_secs(30);
 
 /// Starts proxies with the settings of the example. Each knows those that have started before it.
@@ -67,7 +67,8 @@ fn a_sidecar_stays_within_the_memory_of_the_example() {
         assert!(peak("while idle", &sidecars) < MAX_IDLE_BYTES);
         let attacked = sidecars[0].endpoint();
         flood_once_and_repeatedly(&attacked, 0..names / 2);
-        // A new connection goes to the worker with the fewest, so these leave the second flood to the other workers.
+        // A new connection goes to the worker with the fewest connections, so holding these sends the second flood to
+        // the other workers.
         sidecars[0].wait_for_gauge("bindproxy_connections_active", &[], 0.0);
         let _idle: Vec<_> = (0..workers / 2).map(|_| attacked.connect()).collect();
         flood_once_and_repeatedly(&attacked, names / 2..names);
@@ -84,7 +85,7 @@ fn bytes_sent(sidecars: &[Proxy]) -> f64 {
 
 #[test]
 #[ignore = "a measurement: make large-site"]
-fn the_traffic_between_thirty_idle_members() {
+fn measure_the_traffic_between_thirty_idle_members() {
     let slapd = directory::start(0);
     let files = Scratch::new("sidecars");
     let sidecars = start(&slapd, &files, 30, 2);

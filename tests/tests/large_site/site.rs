@@ -131,7 +131,7 @@ impl Member {
         configuration.clone().section("audit", &fields)
     }
 
-    /// Makes the events due that would otherwise come up to five minutes later.
+    /// Triggers the audit events that would otherwise come up to five minutes later.
     pub(crate) fn end_audit_interval(&self) {
         self.proxy.reconfigure(&Self::with_audit(&self.without_audit, &self.files, 1));
     }

@@ -1,5 +1,5 @@
-//! Everybody logs in. Then every tenth person gets a new password, and her phone goes on with the old one. In the end,
-//! all members are replaced.
+//! All users log in. Then every tenth user gets a new password, while that user's phone keeps sending the old one.
+//! Finally, all members are replaced.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::{costs, options};
 
 #[test]
 #[ignore = "takes minutes: make large-site"]
-fn nobody_locks_and_the_help_desk_is_told_the_truth() {
+fn no_account_is_locked_and_the_help_desk_reports_are_accurate() {
     let accounts = options::accounts();
     let phones = accounts / 10;
     println!("\n{accounts} accounts, and {phones} phones that try {TRIES} times");
@@ -53,7 +53,7 @@ fn nobody_locks_and_the_help_desk_is_told_the_truth() {
     println!("all members are replaced; the longest drain took {:.1?}", site.roll());
     let after = help_desk::failed_binds(&site);
     promises.judge(after == before, format!("the report has {after} of its {before} failed binds"));
-    // The first failure makes an event, so does each whole interval, and one more has the rest.
+    // There is one event for the first failure, one for each whole interval, and one for the remainder.
     let allowed_events = 2 + polling.elapsed().as_secs() / AUDIT_INTERVAL_SECONDS;
     judge_audit(&Audited::read(&site, phones), phones, allowed_events, &mut promises);
     judge_help_desk(&site, phones, direct_locks, &mut promises);
@@ -73,7 +73,7 @@ fn nobody_locks_and_the_help_desk_is_told_the_truth() {
     assert!(promises.broken.is_empty(), "{:#?}", promises.broken);
 }
 
-/// Collects what is broken, so that a run that fails still prints all its figures.
+/// Collects violated guarantees, so that a failing run still prints all its measurements.
 #[derive(Default)]
 struct Promises {
     broken: Vec<String>,

@@ -1,4 +1,4 @@
-//! What 389 DS hides, its local policies, and what it takes for a lock.
+//! What 389 DS hides, its local policies, and when it considers an account locked.
 
 use std::time::Duration;
 
@@ -15,11 +15,11 @@ use parking_lot::MutexGuard;
 
 use crate::{PASSWORD, PATIENT, SOFT_LOCKOUT, TURN_AT_389};
 
-/// The server with a threshold of 3, and a reader account with the advised rules.
+/// The server with a threshold of 3, and a service account with the recommended access rules.
 struct Setting {
     server: &'static DirectoryServer389,
     reader: String,
-    /// Entries that other tests must not find.
+    /// Entries that this test added, which other tests must not find.
     added: Vec<String>,
     _turn: MutexGuard<'static, ()>,
 }
@@ -35,7 +35,7 @@ impl Setting {
             ("nsslapd-pwpolicy-local", "on"),
         ];
         front::replace(&mut server.admin(), "cn=config", &policy);
-        // The reader account's own entry does not show that accounts can be read, and this test may be the first.
+        // The service account's own entry does not show that accounts can be read, and this test may be the first.
         server.add_user(&format!("beside-{reader}"), "right");
         let setting = Self { server, reader: server.add_user(reader, PASSWORD), added: Vec::new(), _turn: turn };
         setting.add_rule(PEOPLE, &grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&setting.reader)));
@@ -78,7 +78,7 @@ impl Drop for Setting {
 }
 
 #[test]
-fn a_new_password_ends_a_lock_although_its_time_stays() {
+fn a_new_password_ends_a_lockout_although_the_unlock_time_stays_in_the_entry() {
     let setting = Setting::new("lock-reader");
     let (server, reading) = (setting.server, setting.proxy());
     let dn = server.add_user("helped", "former");
@@ -92,7 +92,8 @@ fn a_new_password_ends_a_lock_although_its_time_stays() {
     assert_eq!(login(&server.endpoint(), &dn, "present"), 0);
 }
 
-/// The end of a hold, `explain` and the simulation's model take the time of the first failure from it.
+/// The end of throttling, `explain`, and the simulation's model all derive the time of the first failure from the end
+/// of the window.
 #[test]
 fn only_the_first_failure_sets_the_end_of_the_window() {
     const FAR: &[u8] = b"20990101000000Z";
@@ -135,7 +136,7 @@ fn a_local_policy_has_its_own_threshold_and_tracking() {
 }
 
 #[test]
-fn a_guesser_is_stopped_for_the_lock_time_of_a_local_policy() {
+fn an_attacker_is_blocked_for_the_lockout_duration_of_a_local_policy() {
     let mut setting = Setting::new("stop-reader");
     let brief = [
         ("passwordLockout", "on"),
@@ -150,7 +151,7 @@ fn a_guesser_is_stopped_for_the_lock_time_of_a_local_policy() {
 }
 
 #[test]
-fn what_is_hidden_for_one_account_is_not_taken_for_absent() {
+fn an_attribute_that_is_hidden_for_one_account_is_not_treated_as_absent() {
     let mut setting = Setting::new("partial-reader");
     let server = setting.server;
     for (attribute, gap) in [
@@ -172,7 +173,7 @@ fn what_is_hidden_for_one_account_is_not_taken_for_absent() {
 }
 
 #[test]
-fn an_account_as_dsidm_makes_it_is_read() {
+fn an_account_created_by_dsidm_can_be_read() {
     let mut setting = Setting::new("class-reader");
     let base = "ou=staff,dc=example,dc=org";
     let (dn, mut admin) = (format!("uid=modern,{base}"), setting.server.admin());

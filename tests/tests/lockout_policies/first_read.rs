@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::{PASSWORD, SOFT_LOCKOUT, add_account};
 
 #[test]
-fn a_server_that_has_not_answered_yet_is_pending_and_not_unprotected() {
+fn a_server_that_has_not_answered_yet_is_reported_as_pending_not_unprotected() {
     let slapd = Slapd::start(&Settings::default());
     let reader = slapd.add_user("reader", PASSWORD);
     add_account(&slapd);

@@ -31,7 +31,8 @@ const PASSWORD: &str = "reader-password";
 const SOFT_LOCKOUT: (&str, &str) = ("softLockout", "reserve: 2");
 const PATIENT: (&str, &str) = ("upstreamPolicy", proxy::PATIENT);
 const UNREADABLE: &str = "the directory does not show its lockout policy";
-/// Failures that lock an account (0: none do), the seconds for which they count (0: until a success), and the result.
+/// The lockout threshold (0: no lockout), the observation window in seconds (0: until a success), and the expected
+/// result.
 const POLICIES: [(u32, u32, &str); 3] = [
     (
         5,
@@ -48,7 +49,7 @@ const POLICIES: [(u32, u32, &str); 3] = [
     (0, 0, "no known lockout policy locks an account"),
 ];
 
-/// Returns what `check --connect` says with this reader account.
+/// Returns what `check --connect` says with this service account.
 fn check(directory: &dyn TestDirectory, reader: &str, password: &str) -> String {
     let files = Scratch::new("reader");
     let file = files.write("directory.password", password);
@@ -105,7 +106,7 @@ fn check_predicts_lockouts_from_the_policy_of_389_ds() {
     for (failures, window, expected) in POLICIES {
         let attributes = [
             ("passwordMaxFailure", failures.max(1).to_string()),
-            // It always forgets failures after some time.
+            // 389 DS always expires failures after some time.
             ("passwordResetFailureCount", window.max(60).to_string()),
             ("passwordLockout", if failures > 0 { "on" } else { "off" }.to_owned()),
         ];

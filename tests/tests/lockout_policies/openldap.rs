@@ -34,7 +34,7 @@ fn add_under(slapd: &Slapd, name: &str, settings: &[(&str, &str)]) -> String {
 }
 
 #[test]
-fn one_hidden_attribute_fails_the_check_and_is_never_called_safe() {
+fn one_hidden_attribute_fails_the_check_and_is_never_reported_as_safe() {
     for (attribute, right, gap, words) in [
         ("pwdFailureTime", "none", "HiddenCounter", "hides how many failed binds"),
         ("pwdFailureTime", "search", "HiddenCounter", "hides how many failed binds"),
@@ -79,7 +79,8 @@ fn the_access_rule_of_each_release_protects_and_passes_the_check() {
         let warns = output.contains("hides which policy")
             && output.contains(&grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&reader)));
         assert_eq!(warns, !attributes.contains("pwdPolicySubentry"), "{release}: {output}");
-        // No rule shows which of the two policies is the default, so the strictest is assumed under each.
+        // No access rule reveals which of the two policies is the default, so the proxy assumes the strictest with each
+        // of them.
         assert!(output.contains("for such an account lasts 1440 min"), "{release}: {output}");
         reading.guess(&strict, 12);
         assert!(!slapd.locked(&strict) && slapd.failures(&strict) > 0, "{release}");
@@ -87,7 +88,7 @@ fn the_access_rule_of_each_release_protects_and_passes_the_check() {
 }
 
 #[test]
-fn hidden_names_of_policies_fail_the_check_beside_a_policy_that_cannot_be_read() {
+fn the_check_fails_if_policy_names_are_hidden_and_one_policy_is_unreadable() {
     let hidden = ["to attrs=pwdPolicySubentry by * none", "to filter=(sn=closed) attrs=pwdLockout by * search", OPEN];
     let settings = Settings { access: hidden.map(str::to_owned).to_vec(), ..Settings::default() };
     let (slapd, reader) = start(&settings);
@@ -98,7 +99,7 @@ fn hidden_names_of_policies_fail_the_check_beside_a_policy_that_cannot_be_read()
 }
 
 #[test]
-fn an_account_that_alone_is_hidden_is_found_when_it_logs_in_and_other_entries_change_nothing() {
+fn a_single_hidden_account_is_detected_at_its_login_and_other_entries_are_ignored() {
     let only = "to filter=(|(uid=secret)(!(uid=*))) attrs=pwdFailureTime by * none";
     let (slapd, reader) = with_rule(only);
     let alice = slapd.add_user("alice", "right");
@@ -161,7 +162,7 @@ fn the_default_policy_is_read_from_a_configuration_that_shows_it() {
 }
 
 #[test]
-fn a_policy_that_an_account_names_and_hides_is_not_covered_by_a_written_one() {
+fn a_configured_policy_does_not_cover_an_account_whose_own_policy_is_hidden() {
     let closed = "to dn.base=cn=closed,ou=policies,dc=example,dc=org";
     for rule in [format!("{closed} by * none"), format!("{closed} attrs=pwdLockout by * search")] {
         let (slapd, reader) = with_rule(&rule);
@@ -214,7 +215,7 @@ fn explain_agrees_with_slapd_about_the_right_password() {
 
 /// Without `ppolicy_use_lockout`, slapd refuses a locked account like a wrong password.
 #[test]
-fn a_reader_account_that_was_right_is_tried_again_when_a_lock_would_have_ended() {
+fn a_service_account_password_that_worked_is_retried_when_a_lockout_would_have_ended() {
     let (slapd, reader) = start(&Settings::default());
     let brief = [("pwdMaxFailure", "3"), ("pwdLockoutDuration", "2"), ("pwdFailureCountInterval", "2")];
     front::replace(&mut slapd.admin(), DEFAULT, &brief);

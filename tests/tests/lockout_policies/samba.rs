@@ -1,4 +1,4 @@
-//! The fine-grained policies of Samba, what it hides, and all names that it takes for an account.
+//! The fine-grained policies of Samba, what it hides, and all names that it accepts for an account.
 
 use std::time::Duration;
 
@@ -52,7 +52,7 @@ pub(crate) fn add_fine_grained_policy(samba: &'static Samba, threshold: &str, ac
 }
 
 #[test]
-fn a_fine_grained_policy_is_kept_or_said_to_be_hidden() {
+fn a_fine_grained_policy_is_followed_or_reported_as_hidden() {
     let (samba, _turn) = with_threshold("0");
     let reader = samba.add_user("pso-reader", PASSWORD);
     let dn = samba.add_user("under-pso", "right");
@@ -79,7 +79,8 @@ fn a_fine_grained_policy_is_kept_or_said_to_be_hidden() {
     assert!(reading.explain(&reader)["account"]["maxFailures"].is_null());
 }
 
-/// So the budget is not free again when a lock ends, and the simulation's model keeps the failures too.
+/// Because of this, the failure budget is not renewed when a lockout ends, and the simulation's model keeps the
+/// failures too.
 #[test]
 fn failures_outlast_a_lock_that_is_shorter_than_the_window() {
     const SECOND: &str = "-10000000";
@@ -98,7 +99,7 @@ fn failures_outlast_a_lock_that_is_shorter_than_the_window() {
 }
 
 #[test]
-fn a_guesser_is_stopped_for_the_lock_time_of_the_domain() {
+fn an_attacker_is_blocked_for_the_lockout_duration_of_the_domain() {
     const SIX_SECONDS: &str = "-60000000";
     let (samba, _turn) = with_threshold("5");
     let dn = samba.add_user("stopped", "right");
@@ -122,7 +123,7 @@ fn all_but_the_counter() -> Vec<u8> {
 }
 
 #[test]
-fn a_counter_that_one_account_hides_is_not_zero() {
+fn a_hidden_failure_count_of_one_account_is_not_treated_as_zero() {
     let (samba, _turn) = with_threshold("5");
     let reader = samba.add_user("denied-reader", PASSWORD);
     let reading = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
@@ -136,7 +137,7 @@ fn a_counter_that_one_account_hides_is_not_zero() {
 }
 
 #[test]
-fn a_second_reset_that_demands_a_change_is_seen() {
+fn a_second_reset_that_requires_a_password_change_is_detected() {
     let (samba, _turn) = with_threshold("5");
     let (reader, dn) = (samba.add_user("reset-reader", PASSWORD), samba.add_user("reset-twice", "right"));
     let reset = |password| {
@@ -152,9 +153,9 @@ fn a_second_reset_that_demands_a_change_is_seen() {
     wait::until_true("Samba's own answer", PATIENCE, || answer().contains("data 773"));
 }
 
-/// Samba is asked which of the spellings it takes, and the proxy must find the account for each of those.
+/// The test asks Samba which spellings it accepts, and the proxy must find the account for each of them.
 #[test]
-fn every_name_that_samba_takes_leads_to_the_account() {
+fn every_name_that_samba_accepts_resolves_to_the_account() {
     let (samba, _turn) = with_threshold("5");
     let reader = samba.add_user("forms-reader", PASSWORD);
     let more = [("userPrincipalName", "jürgen.k@mail.example"), ("displayName", "Jürgen K")];

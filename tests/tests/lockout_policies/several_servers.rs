@@ -1,4 +1,4 @@
-//! The verdict of a proxy with several servers.
+//! The safety verdict of a proxy with several servers.
 
 use std::process::Command;
 
@@ -33,7 +33,7 @@ fn a_server_that_never_locks_does_not_hide_one_that_does() {
     assert_eq!(status(&reading.proxy)["lockout"]["reason"], "Safe");
 }
 
-/// One after the other, their timeouts would add up to far more than the test waits.
+/// If the standbys were queried one after the other, their timeouts would add up to far more than the test waits.
 #[test]
 fn silent_standbys_delay_the_first_verdict_by_one_timeout_and_do_not_fail_a_later_server() {
     let (slapd, reader) = start();

@@ -1,4 +1,4 @@
-//! The rights that the reader account needs.
+//! The rights that the service account needs.
 
 use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::reading::{Reading, check};
@@ -40,7 +40,7 @@ fn the_suggested_access_rule_is_enough_to_read_accounts() {
 }
 
 #[test]
-fn a_reader_account_that_must_change_its_password_is_not_told_to_get_rights() {
+fn a_service_account_that_must_change_its_password_is_not_reported_as_lacking_rights() {
     let slapd = crate::directory();
     let reader = slapd.add_user("reset-reader", "old");
     slapd.modify(&reader, &[(Change::Replace, "userPassword", &[b"new"])]);

@@ -50,7 +50,7 @@ fn one_server_counts_all_failures_of_a_name() {
 
 /// FreeRADIUS looks each user up as a service account, and then binds as the user on the same connection.
 #[test]
-fn a_bind_leaves_the_server_of_the_service_account() {
+fn a_user_bind_moves_from_the_service_accounts_server_to_the_users_server() {
     let directories = directories();
     let proxy = proxy(directories, 1);
     let names = directories.add_users("looked-up", NAMES);
@@ -109,7 +109,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn names_are_shared_out_by_weight() {
+    fn names_are_distributed_by_weight() {
         const NAMES: usize = 2_000;
         let directories = directories();
         let proxy = proxy(directories, 3);

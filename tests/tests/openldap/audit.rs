@@ -1,4 +1,4 @@
-//! Events for the security team, whatever their output does.
+//! Audit events for the security team, including when their output fails.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::{IpAddr, TcpListener, TcpStream};
@@ -17,7 +17,7 @@ use rustls::{ServerConnection, StreamOwned};
 use serde_json::Value;
 
 #[test]
-fn a_thousand_binds_make_two_lines() {
+fn a_thousand_failed_binds_are_summarized_in_two_lines() {
     let slapd = Slapd::shared();
     let files = Scratch::new("audit");
     let file = files.path().join("audit.json");
@@ -75,7 +75,7 @@ fn logins_go_on_while_events_are_lost() {
     let dn = slapd.add_user("unaudited", "right");
     let syslog = TcpListener::bind("127.0.0.1:0").unwrap();
     let full = "output: {file: /dev/full}".to_owned();
-    // It accepts connections and reads nothing until the end.
+    // The syslog server accepts connections, and reads nothing until the end of the test.
     let port = syslog.local_addr().unwrap().port();
     let silent = format!("format: ECS, output: {{syslog: {{host: 127.0.0.1, port: {port}, tls: {{mode: Disabled}}}}}}");
     for (fields, result) in [(full, "dropped"), (silent, "written")] {
@@ -171,7 +171,7 @@ fn status_and_check_say_that_the_file_cannot_be_written() {
     };
     let all_warnings = || [&["status"][..], &["check"], &["check", "--connect"]].map(warnings);
     assert_eq!(all_warnings(), [1; 3], "without the folder, and before any event");
-    // Unlike a missing right, this stops root too.
+    // Unlike a missing permission, a folder in place of the file makes writes fail for root too.
     std::fs::create_dir_all(&file).unwrap();
     assert_eq!(all_warnings(), [1; 3], "with a folder in place of the file");
     std::fs::remove_dir(&file).unwrap();

@@ -10,7 +10,7 @@ fn bind(proxy: &Proxy, dn: &str, password: &str, controls: &[Vec<u8>]) -> u32 {
 }
 
 #[test]
-fn the_password_policy_control_is_guarded_critical_or_not() {
+fn binds_with_the_password_policy_control_are_protected_whether_or_not_it_is_critical() {
     let (slapd, proxy) = setting();
     let dn = slapd.add_user("critical-policy", "right");
     let policy = |critical| [request::control(PASSWORD_POLICY, critical, None)];
@@ -22,7 +22,7 @@ fn the_password_policy_control_is_guarded_critical_or_not() {
 }
 
 #[test]
-fn a_refusal_with_an_unknown_control_is_repeated_only_to_the_same_control() {
+fn a_rejection_with_an_unknown_control_is_replayed_only_for_the_same_control() {
     let (slapd, proxy) = setting();
     let dn = slapd.add_user("unknown-control", "right");
     let unknown = |value: &[u8]| vec![request::control("1.2.3.4", false, Some(value))];

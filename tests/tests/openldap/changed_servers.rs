@@ -55,7 +55,7 @@ fn files_of(Identity { certificate_file, key_file }: &Identity) -> String {
 }
 
 #[test]
-fn logins_go_on_after_a_mistake_in_any_field() {
+fn logins_keep_working_after_a_mistake_in_any_field() {
     let slapd = with_alice(&Settings { demands_certificates: true, tls: TlsOffer::Version12, ..Settings::default() });
     let folder = Scratch::new("stranger");
     let stranger = Authority::new(folder.path());
@@ -90,7 +90,7 @@ fn logins_go_on_after_a_mistake_in_any_field() {
 }
 
 #[test]
-fn a_change_that_waits_takes_nothing_from_the_servers_in_use_and_costs_the_reader_no_failure() {
+fn a_pending_change_does_not_affect_the_servers_in_use_or_fail_a_service_account_login() {
     let slapd = with_alice(&Settings::default());
     let readers = [slapd.add_user("reader", "first"), slapd.add_user("next-reader", "second")];
     let files = Scratch::new("reader");
@@ -120,7 +120,7 @@ fn a_change_that_waits_takes_nothing_from_the_servers_in_use_and_costs_the_reade
 }
 
 #[test]
-fn an_outage_lets_no_mistake_in_and_blocks_no_move() {
+fn during_an_outage_a_mistaken_change_waits_and_a_working_one_is_applied() {
     let mut old = with_alice(&Settings::default());
     let new = with_alice(&Settings::default());
     let proxy = serving(&Configuration::in_front_of(&old.endpoint()));
@@ -134,7 +134,7 @@ fn an_outage_lets_no_mistake_in_and_blocks_no_move() {
 }
 
 #[test]
-fn a_move_to_a_server_that_starts_later_arrives_by_itself_and_is_logged_once() {
+fn a_move_to_a_server_that_starts_later_is_applied_automatically_and_logged_once() {
     let old = with_alice(&Settings::default());
     let mut new = with_alice(&Settings::default());
     let proxy = serving(&Configuration::in_front_of(&old.endpoint()));
@@ -159,12 +159,12 @@ fn next_question(server: &TcpListener) -> std::net::TcpStream {
 }
 
 #[test]
-fn a_new_ca_waits_for_the_new_certificate_of_the_server_while_the_listeners_get_theirs() {
+fn a_new_ca_waits_for_the_servers_new_certificate_while_listener_certificates_reload() {
     replace_the_ca("");
 }
 
 #[test]
-fn a_new_ca_does_so_too_while_the_configuration_has_a_typing_error() {
+fn a_new_ca_waits_for_the_servers_new_certificate_even_if_the_configuration_has_a_typo() {
     replace_the_ca("cahce: {}\n");
 }
 
@@ -213,7 +213,7 @@ fn a_server_that_hangs_holds_up_neither_a_correction_nor_a_shutdown() {
 }
 
 #[test]
-fn there_are_three_ways_to_insist() {
+fn sighup_reload_force_and_require_directory_false_each_force_a_pending_change() {
     let slapd = with_alice(&Settings::default());
     let working = Configuration::in_front_of(&slapd.endpoint());
     let by_signal = serving(&working);
@@ -231,7 +231,7 @@ fn there_are_three_ways_to_insist() {
 }
 
 #[test]
-fn a_proxy_that_has_never_reached_a_server_takes_every_change() {
+fn a_proxy_that_has_never_reached_a_server_applies_every_change() {
     let proxy = nowhere().start();
     proxy.write(&nowhere());
     assert_eq!(command(&proxy, &["reload"]).0, 0);

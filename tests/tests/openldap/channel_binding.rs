@@ -1,4 +1,4 @@
-//! A SASL login that is bound to the client's TLS connection does not pass the proxy, which ends that connection.
+//! A SASL login that is bound to the client's TLS connection cannot pass the proxy, which terminates that connection.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,7 +10,7 @@ use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::slapd::{Settings, Slapd};
 
 #[test]
-fn a_bound_login_is_refused_and_an_unbound_one_is_not() {
+fn a_login_with_channel_binding_is_rejected_and_one_without_it_is_accepted() {
     let slapd = Slapd::start(&Settings { global: "sasl-cbinding tls-endpoint", ..Settings::default() });
     slapd.add_user("bound", "right");
     let proxy = Configuration::in_front_of(&slapd.ldaps()).start();
@@ -29,7 +29,7 @@ fn a_bound_login_is_refused_and_an_unbound_one_is_not() {
     assert!(status.success(), "{output}");
 }
 
-/// The certificate ends at the proxy.
+/// The proxy terminates TLS, so the directory never sees the client's certificate.
 #[test]
 fn sasl_external_with_the_certificate_of_a_client_is_refused() {
     let slapd = Slapd::start(&Settings { global: "TLSVerifyClient try", ..Settings::default() });

@@ -64,7 +64,7 @@ fn binds_and_searches_name_the_client() {
 
 /// slapd refuses controls after a bind of version 2.
 #[test]
-fn clients_of_version_2_stay_as_they_are() {
+fn no_client_address_is_sent_for_ldapv2_clients() {
     let slapd = super::directory();
     let dn = slapd.add_user("addressed-version-2", "right");
     let (_proxy, mut client) = client_of(slapd, "Always");

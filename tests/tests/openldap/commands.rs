@@ -34,7 +34,7 @@ fn the_commands_find_address_and_token_in_the_configuration() {
     let (status, output) = run(&["status", "--admin", &url], Some(&proxy.file()));
     assert!(status == Some(1) && output.contains("--config"), "the variable's token goes nowhere else: {output}");
 
-    // Only `admin` counts, and its path starts at the file's folder.
+    // Only the section `admin` is read, and its path is relative to the file's folder.
     let port = proxy.admin_address().port();
     let own =
         format!("admin: {{address: '{}', tokenFile: copy}}\ncache: {{keyFile: unreadable}}\n", proxy.admin_address());

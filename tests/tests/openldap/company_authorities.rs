@@ -1,5 +1,5 @@
-//! Certificates and cipher suites that the proxy cannot use are explained in words, and the remedy works. OpenSSL makes
-//! the certificates and shows them, because it can be told to use all of them.
+//! Certificates and cipher suites that the proxy cannot use are explained in plain words, and the suggested fix works.
+//! OpenSSL creates and serves the certificates, because it can be configured to use all of them.
 
 use std::io::Read as _;
 use std::net::{TcpListener, TcpStream};
@@ -35,7 +35,7 @@ const PIN: &str = "set tls.pinnedCertificateFile to";
 const OTHER_KEY: &str = "an RSA key of 2048 bits or more";
 const OTHER_SUITES: &str = "ECDHE with AES-GCM or ChaCha20";
 
-/// The files of a script.
+/// The files that a script has created.
 struct Site(Scratch);
 
 impl Site {
@@ -117,7 +117,7 @@ fn a_p521_key_works_with_openssl() {
 }
 
 #[test]
-fn a_signature_that_cannot_be_verified_is_named() {
+fn a_signature_that_cannot_be_verified_is_reported() {
     for (key, options, means) in [
         ("rsa:2048", "-sha1", "SHA-1"),
         ("$p256", "-sha1", "SHA-1"),
@@ -133,7 +133,7 @@ fn a_signature_that_cannot_be_verified_is_named() {
 }
 
 #[test]
-fn the_remedies_for_signatures_work_with_a_directory() {
+fn the_suggested_fixes_for_signatures_work_with_a_directory() {
     let mut slapd = Slapd::start(&Settings::default());
     let port = slapd.ldaps().socket_address().port();
     for (script, told, field, file) in [
@@ -167,7 +167,7 @@ fn the_remedies_for_signatures_work_with_a_directory() {
 }
 
 #[test]
-fn a_broken_rule_is_not_taken_for_an_unknown_authority() {
+fn a_violated_certificate_constraint_is_not_reported_as_an_unknown_ca() {
     let below = |issuing: &str| format!(r#"sign issuing root "$p256" {issuing}; sign server issuing "$p256" $host"#);
     for (script, told) in [
         (r#"sign server root "$p256" "$host\nextendedKeyUsage=clientAuth""#.to_owned(), ["lacks serverAuth", PIN]),
@@ -184,7 +184,7 @@ fn a_broken_rule_is_not_taken_for_an_unknown_authority() {
 }
 
 #[test]
-fn a_key_of_the_server_that_cannot_be_verified_is_not_to_be_pinned() {
+fn pinning_is_not_suggested_for_a_server_key_that_cannot_be_verified() {
     let short = Site::of(r#"root "$p256"; sign server root rsa:1024 $host"#);
     let rare = Site::of(r#"root "$p256"; sign server root ed448 $host"#);
     for version in ["-tls1_2", "-tls1_3"] {
@@ -198,7 +198,7 @@ fn a_key_of_the_server_that_cannot_be_verified_is_not_to_be_pinned() {
 
 /// GnuTLS, with which Debian 12 builds slapd, refuses in other ways than OpenSSL.
 #[test]
-fn a_directory_with_nothing_in_common_is_told_what_to_offer() {
+fn check_says_what_a_directory_without_common_tls_parameters_must_offer() {
     for (tls, key) in [(TlsOffer::All, "ed448"), (TlsOffer::Version12, "ed448"), (TlsOffer::WithoutAead, "$p256")] {
         let mut slapd = Slapd::start(&Settings { tls, ..Settings::default() });
         let site = Site::of(&format!(r#"root "$p256"; sign server root "{key}" $host"#));
@@ -208,7 +208,7 @@ fn a_directory_with_nothing_in_common_is_told_what_to_offer() {
 }
 
 #[test]
-fn a_server_without_a_common_cipher_suite_is_told_what_to_offer() {
+fn check_says_what_a_server_without_a_common_cipher_suite_must_offer() {
     let site = Site::of(r#"root "$p256"; sign server root rsa:2048 $host"#);
     // What Windows Server 2012 R2 has for an RSA key.
     let suites = "ECDHE-RSA-AES256-SHA384:DHE-RSA-AES256-GCM-SHA384:AES256-GCM-SHA384";

@@ -1,5 +1,5 @@
-//! The directory's controls in the table of `docs/threat-model.md`, each directly and through the proxy. Those of Active
-//! Directory are in the suite `samba`.
+//! The directory's security controls in the table of `docs/threat-model.md`, each tested without and with the proxy.
+//! Those of Active Directory are in the suite `samba`.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -21,7 +21,7 @@ const INSUFFICIENT_ACCESS: u32 = 50;
 const UNWILLING_TO_PERFORM: u32 = 53;
 
 /// Runs a scenario directly, through a proxy with the defaults, and through one with the soft lockout. Each run has an
-/// account of its own, which has logged in on that path, so that the proxy knows its password as good.
+/// account of its own, which has logged in on that path, so that the proxy has its password as known-good.
 fn on_each_path(settings: &Settings, scenario: impl Fn(&Site, &Endpoint, &str)) {
     let site = Site::start(settings);
     let directory = site.slapd.endpoint();
@@ -94,7 +94,7 @@ fn a_new_password_must_follow_the_rules() {
 }
 
 #[test]
-fn access_rules_go_by_the_account() {
+fn access_rules_apply_to_the_clients_account() {
     on_each_path(&with_access("to attrs=mobile by self write by * none"), |site, front, dn| {
         let write = request::modify(dn, &[(Change::Replace, "mobile", &[b"123"])]);
         let rights = |mut client: Connection| (client.ask(&write).code(), client.values(dn, "mobile").len());
@@ -153,7 +153,7 @@ fn without_the_soft_lockout_different_guesses_lock_at_the_threshold() {
 }
 
 #[test]
-fn the_demand_for_encryption_needs_require_tls() {
+fn the_directorys_demand_for_encryption_applies_to_clients_only_with_require_tls() {
     let mut slapd = Slapd::start(&Settings::default());
     let (dn, strict) = (slapd.add_user("alice", RIGHT), ports::free_address());
     slapd.reconfigure(&Settings { global: "security simple_bind=128", ..Settings::default() });
@@ -168,7 +168,7 @@ fn the_demand_for_encryption_needs_require_tls() {
 }
 
 #[test]
-fn access_rules_by_address_and_by_tls_strength_see_the_proxy() {
+fn access_rules_by_address_and_tls_strength_apply_to_the_proxy_not_the_client() {
     for who in ["peername.ip=127.0.0.1", "tls_ssf=128"] {
         let slapd = Slapd::start(&with_access(&format!("to attrs=sn by {who} read by * none")));
         let dn = slapd.add_user("alice", RIGHT);

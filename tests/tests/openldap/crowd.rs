@@ -7,7 +7,7 @@ use bindproxy_tests::slapd::{PEOPLE, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::PATIENCE;
 
-/// A client that had to wait for a connection would outlast the patience of the test.
+/// A client that had to wait for a connection would exceed the test's timeout.
 fn patient_proxy(slapd: &Slapd) -> Proxy {
     Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", "connectTimeoutSeconds: 60").start()
 }
@@ -24,7 +24,7 @@ fn assert_logs_in_between(proxy: &Proxy, dn: &str, clients: &mut [Connection], w
 }
 
 #[test]
-fn a_login_works_while_200_bound_clients_stay() {
+fn a_login_works_while_200_bound_clients_stay_connected() {
     let slapd = Slapd::shared();
     let proxy = patient_proxy(slapd);
     let dn = slapd.add_user("crowd", "right");
@@ -36,7 +36,7 @@ fn a_login_works_while_200_bound_clients_stay() {
 }
 
 #[test]
-fn a_login_works_while_300_anonymous_clients_stay() {
+fn a_login_works_while_300_anonymous_clients_stay_connected() {
     let slapd = Slapd::shared();
     let proxy = patient_proxy(slapd);
     let dn = slapd.add_user("strangers", "right");

@@ -1,4 +1,4 @@
-//! `explain` names the device that guesses, and not the one that it harms.
+//! `explain` names the device that guesses, not the user's own device.
 
 use std::process::Command;
 

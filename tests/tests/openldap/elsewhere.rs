@@ -1,4 +1,4 @@
-//! `explain` names the failures that have come another way, and no others. A direct bind stands for the Wi-Fi.
+//! `explain` reports the failures that bypassed the proxy, and no others. A direct bind represents a Wi-Fi login.
 
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::ldap::Endpoint;
@@ -72,7 +72,7 @@ pub(crate) fn two_members(configuration: &Configuration, files: &Scratch) -> [Pr
 }
 
 #[test]
-fn failures_on_the_wifi_are_named_from_the_second_on() {
+fn failures_that_bypass_the_proxy_are_reported_from_the_second_one_on() {
     let (slapd, alice) = directory(10, &Settings::default());
     let proxy = reading(&slapd).start();
     assert_eq!(login(&proxy.endpoint(), &alice, "right"), 0);
@@ -91,7 +91,7 @@ fn failures_on_the_wifi_are_named_from_the_second_on() {
 }
 
 #[test]
-fn a_lock_by_the_wifi_is_not_taken_for_a_bind() {
+fn a_lockout_by_failures_that_bypass_the_proxy_is_not_blamed_on_a_bind() {
     let (slapd, alice) = directory(3, &Settings::default());
     let proxy = reading(&slapd).start();
     assert_eq!(login(&proxy.endpoint(), &alice, "right"), 0);
@@ -105,7 +105,7 @@ fn a_lock_by_the_wifi_is_not_taken_for_a_bind() {
 }
 
 #[test]
-fn a_reload_adds_the_places_with_their_hints() {
+fn a_reload_adds_the_elsewhere_places_and_their_hints_to_explain() {
     let (slapd, alice) = directory(10, &Settings::default());
     let unsafe_login = slapd.add_user("a$(id)", "right");
     let proxy = reading(&slapd).start();
@@ -123,7 +123,7 @@ fn a_reload_adds_the_places_with_their_hints() {
 }
 
 #[test]
-fn three_tokens_that_keep_coming_are_devices_until_guesses_join_them() {
+fn three_repeated_tokens_count_as_devices_until_guesses_join_them() {
     let (slapd, alice) = directory(10, &Settings::default());
     let proxy = reading(&slapd).start();
     let tokens = ["phone", "tablet", "laptop"];
@@ -138,7 +138,7 @@ fn three_tokens_that_keep_coming_are_devices_until_guesses_join_them() {
 }
 
 #[test]
-fn tokens_are_devices_also_when_they_lock_the_account_or_are_held_back() {
+fn repeated_tokens_count_as_devices_even_if_they_lock_the_account_or_are_throttled() {
     let (slapd, alice) = directory(3, &Settings::default());
     let bob = slapd.add_user("bob", "right");
     let (plain, soft) = (reading(&slapd).start(), reading(&slapd).section("softLockout", "reserve: 2").start());
@@ -154,7 +154,7 @@ fn tokens_are_devices_also_when_they_lock_the_account_or_are_held_back() {
 }
 
 #[test]
-fn without_directory_the_last_step_is_the_flush_that_lets_a_right_password_in() {
+fn without_account_state_the_last_step_is_a_flush_that_lets_the_correct_password_in() {
     let (slapd, alice) = directory(3, &Settings::default());
     let bob = slapd.add_user("bob", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "firstTTLSeconds: 900").start();
@@ -177,7 +177,7 @@ fn without_directory_the_last_step_is_the_flush_that_lets_a_right_password_in() 
 }
 
 #[test]
-fn failures_before_a_flush_and_under_other_names_are_known() {
+fn failures_before_a_flush_and_under_other_names_are_not_reported_as_elsewhere() {
     let (slapd, alice) = directory(10, &Settings::default());
     let proxy = reading(&slapd).section("elsewhere", PLACES).start();
     for _ in 0..3 {
@@ -196,7 +196,7 @@ fn failures_before_a_flush_and_under_other_names_are_known() {
 }
 
 #[test]
-fn a_password_that_is_tried_again_after_each_ttl_is_known() {
+fn a_password_that_is_retried_after_each_ttl_is_not_reported_as_elsewhere() {
     // The TTL decides at a directory that does not show when a password was changed.
     let access = ["to attrs=pwdChangedTime by * none", "to * by * read"].map(str::to_owned).to_vec();
     let (slapd, alice) = directory(10, &Settings { access, ..Settings::default() });
@@ -210,7 +210,7 @@ fn a_password_that_is_tried_again_after_each_ttl_is_known() {
 }
 
 #[test]
-fn repeats_in_shadow_mode_are_known() {
+fn repeats_in_shadow_mode_are_not_reported_as_elsewhere() {
     let (slapd, alice) = directory(6, &Settings::default());
     let proxy = reading(&slapd).section("cache", "mode: Shadow").section("elsewhere", PLACES).start();
     fail(&proxy.endpoint(), &alice, "old", 4);
@@ -220,7 +220,7 @@ fn repeats_in_shadow_mode_are_known() {
 }
 
 #[test]
-fn a_typing_error_before_a_login_does_not_hide_the_wifi() {
+fn a_typo_before_a_login_does_not_hide_failures_from_elsewhere() {
     let (slapd, alice) = directory(10, &Settings::default());
     let proxy = reading(&slapd).start();
     fail(&proxy.endpoint(), &alice, "rihgt", 1);
@@ -233,7 +233,7 @@ fn a_typing_error_before_a_login_does_not_hide_the_wifi() {
 }
 
 #[test]
-fn after_a_restart_the_answer_says_that_its_count_may_be_too_low() {
+fn after_a_restart_explain_says_that_its_count_may_be_too_low() {
     let (slapd, alice) = directory(10, &Settings::default());
     let before = reading(&slapd).start();
     ["one", "two", "three"].iter().for_each(|guess| fail(&before.endpoint(), &alice, guess, 1));
@@ -245,7 +245,7 @@ fn after_a_restart_the_answer_says_that_its_count_may_be_too_low() {
 }
 
 #[test]
-fn a_hidden_counter_is_not_taken_for_a_number() {
+fn a_hidden_failure_count_is_not_reported_as_a_number() {
     let access = ["to attrs=pwdFailureTime by * none", "to * by * read"].map(str::to_owned).to_vec();
     let (slapd, alice) = directory(3, &Settings { access, ..Settings::default() });
     let proxy = reading(&slapd).section("elsewhere", PLACES).start();
@@ -260,7 +260,7 @@ fn a_hidden_counter_is_not_taken_for_a_number() {
 }
 
 #[test]
-fn failures_at_another_member_are_known_and_its_silence_is_told() {
+fn explain_counts_failures_at_another_member_and_says_if_it_does_not_answer() {
     let (slapd, alice) = directory(10, &Settings::default());
     let files = Scratch::new("elsewhere");
     let [first, second] = two_members(&reading(&slapd).section("elsewhere", PLACES), &files);
@@ -292,13 +292,13 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn the_owner_who_tries_a_locked_account_does_not_hide_the_wifi() {
+    fn a_user_who_tries_a_locked_account_does_not_hide_failures_from_elsewhere() {
         let (slapd, alice) = directory(3, &Settings::default());
         let proxy = reading(&slapd).section("elsewhere", PLACES).start();
         fail(&proxy.endpoint(), &alice, "typo", 1);
         assert_eq!(login(&proxy.endpoint(), &alice, "right"), 0);
         fail(&slapd.endpoint(), &alice, "old", 3);
-        // What comes within the precision of the directory's times may have caused the lock.
+        // A bind that comes within the precision of the directory's timestamps could have caused the lockout.
         std::thread::sleep(std::time::Duration::from_secs(4));
         fail(&proxy.endpoint(), &alice, "right", 4);
         let explained = explain(&proxy);

@@ -1,4 +1,5 @@
-//! The soft lockout does not limit the logins of an account whose own policy never locks, even with a written `lockoutPolicy`.
+//! The soft lockout does not limit the logins of an account whose own policy never locks, even with a configured
+//! `lockoutPolicy`.
 
 use bindproxy_tests::free_ipa::time_after;
 use bindproxy_tests::front::{self, Front};
@@ -9,12 +10,12 @@ use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 
-/// The written policy would allow three in flight.
+/// The configured policy would allow only three logins in flight.
 const LOGINS: usize = 9;
 const PASSWORD: &str = "service-password";
 
 #[test]
-fn the_logins_of_an_exempt_account_are_all_in_flight_at_once_and_the_log_does_not_advise_to_exempt_it() {
+fn logins_of_an_exempt_account_all_run_at_once_and_the_log_does_not_advise_exempting_it() {
     let slapd = Slapd::start(&Settings::default());
     let policy = format!("cn=exempt,ou=policies,{SUFFIX}");
     let never_locks = [
@@ -43,8 +44,8 @@ fn the_logins_of_an_exempt_account_are_all_in_flight_at_once_and_the_log_does_no
     logins.allow(1);
     assert_eq!(login(&proxy.endpoint(), &dn, PASSWORD), 0);
 
-    // Equal binds of any account wait for the first one (single-flight), so that one is let through once the others have
-    // joined it. They have when the only worker has answered a later client.
+    // Identical binds of any account wait for the first one (single-flight), so the test releases that one once the
+    // others have joined it. They have joined when the only worker has answered a later client.
     let mut clients = [(); LOGINS].map(|()| proxy.endpoint().connect());
     clients.iter_mut().for_each(|client| client.send(&request::message(1, &request::bind(&dn, PASSWORD))));
     logins.wait_for(2);

@@ -1,4 +1,4 @@
-//! `check --connect` fails if logins will fail, and only warns of what lets them work today.
+//! `check --connect` fails if logins will fail, and only warns about problems that still let them work today.
 
 use std::path::Path;
 use std::process::Command;
@@ -56,7 +56,7 @@ fn upstreams_that_hold_different_directories_fail_the_check_and_the_proxy_warns(
 }
 
 #[test]
-fn the_check_fails_exactly_where_a_login_does_whatever_becomes_of_the_root_dse() {
+fn the_check_fails_exactly_when_a_login_fails_whatever_the_root_dse_returns() {
     for (global, works_in_clear_text, works_over_tls) in [
         ("require strong", true, true),
         ("require authc", true, true),
@@ -85,7 +85,7 @@ fn the_check_fails_exactly_where_a_login_does_whatever_becomes_of_the_root_dse()
 }
 
 #[test]
-fn a_filter_for_people_that_matches_nobody_gets_a_warning() {
+fn a_filter_for_people_that_matches_no_user_gets_a_warning() {
     let slapd = Slapd::shared();
     slapd.add_user("one-of-the-people", "right");
     for (filter, warnings) in [("(uid=%s)", 2), ("(objectClass=posixAccount)", 1), ("(objectClass=inetOrgPerson)", 0)] {

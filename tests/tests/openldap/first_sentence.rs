@@ -17,7 +17,7 @@ use crate::every_directory::settled::start;
 const LONG_AGO: &str = "20200101000000Z";
 
 #[test]
-fn the_first_sentence_names_what_keeps_the_right_password_out() {
+fn the_first_sentence_says_why_the_correct_password_is_rejected() {
     let (directory, reading) = start(&[]);
     for (user, attribute, value, sentence) in [
         ("told-old", "pwdChangedTime", LONG_AGO, "The password of {} has expired."),
@@ -31,7 +31,7 @@ fn the_first_sentence_names_what_keeps_the_right_password_out() {
 }
 
 #[test]
-fn explain_admits_that_it_cannot_see_a_lock_without_reading_accounts() {
+fn explain_says_that_it_cannot_see_a_lockout_without_reading_accounts() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("told-unread", "right");
@@ -45,7 +45,7 @@ fn explain_admits_that_it_cannot_see_a_lock_without_reading_accounts() {
 }
 
 #[test]
-fn a_hidden_pwd_max_age_is_not_taken_for_a_password_that_never_expires() {
+fn a_hidden_pwd_max_age_is_not_mistaken_for_a_password_that_never_expires() {
     let rule = grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&Slapd::dn("reader")));
     for (rule, expected) in
         [(rule.clone(), "has expired."), (rule.replace("pwdMaxAge,", ""), "in: the directory does not show pwdMaxAge.")]
@@ -60,7 +60,7 @@ fn a_hidden_pwd_max_age_is_not_taken_for_a_password_that_never_expires() {
 }
 
 #[test]
-fn of_several_policies_the_one_that_the_account_names_counts() {
+fn with_several_policies_the_one_that_the_account_names_applies() {
     const FOR_EVER: &str = "cn=services,ou=policies,dc=example,dc=org";
     let entries = format!(
         "dn: {FOR_EVER}\nobjectClass: device\nobjectClass: pwdPolicy\ncn: services\npwdAttribute: userPassword\n"
@@ -100,7 +100,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_crowd_neither_hides_guesses_nor_makes_a_typing_error_an_old_password() {
+    fn many_other_failures_neither_hide_guesses_nor_make_a_typo_look_like_an_old_password() {
         let slapd = Slapd::start(&Settings::default());
         let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
         let [guessed, slipped] = ["guessed", "slipped"].map(|user| slapd.add_user(user, "right"));
@@ -112,7 +112,7 @@ mod slow {
         assert!(about_refused(&slapd, &proxy, &guessed).ends_with(", by different passwords."));
         assert_eq!(ask(&proxy, "guessed").1["devices"][0]["forwarded"], 3);
 
-        // The last digit of its short hash chooses the table of a name, and 2,048 addresses of another name fill that.
+        // The last digit of a name's short hash selects its table, and 2,048 addresses of another name fill that table.
         let table = |of: &serde_json::Value| of["shortHash"].as_str().unwrap().chars().last();
         for wanted in ["guessed", "slipped"].map(|user| table(&ask(&proxy, user).1)) {
             let mut busy = (0..1_100).map(|number| Slapd::dn(&format!("busy-{number}")));

@@ -1,4 +1,4 @@
-//! `status` and the metrics tell when good passwords are about to be forgotten.
+//! `status` and the metrics warn when known-good passwords are about to be evicted.
 
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::slapd::{Settings, Slapd};
@@ -15,9 +15,10 @@ fn status(proxy: &Proxy) -> Value {
     serde_json::from_str(&proxy.get("/api/v1/status").unwrap().1).unwrap()
 }
 
-/// The table keeps the 64 shards of its start, so each has room for four names, and one is full long before the others.
+/// The table keeps the 64 shards that it started with, so each has room for four names, and one is full long before the
+/// others.
 #[test]
-fn the_warning_comes_before_the_first_name_is_forgotten_and_ends_with_its_remedy() {
+fn the_warning_comes_before_the_first_name_is_evicted_and_ends_after_its_fix() {
     let slapd = Slapd::start(&Settings::default());
     let with = |cache| Configuration::in_front_of(&slapd.endpoint()).section("cache", cache);
     let proxy = with("").start();
@@ -41,7 +42,7 @@ fn the_warning_comes_before_the_first_name_is_forgotten_and_ends_with_its_remedy
 
 /// The manual calculates with these numbers.
 #[test]
-fn an_account_takes_two_events_of_the_records() {
+fn an_account_uses_two_events_of_the_account_record_capacity() {
     let slapd = Slapd::shared();
     let dn = slapd.add_user("recorded", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();

@@ -1,4 +1,5 @@
-//! Failures that were remembered under the previous hashing key end as all others do, and different keys are reported.
+//! Failures that were cached under the previous hashing key end like all others, and members with different keys are
+//! reported.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -43,17 +44,17 @@ fn a_password_that_had_failed_gets_in_once_it_is_set(protect: fn(Configuration) 
 }
 
 #[test]
-fn a_password_that_is_set_during_a_rotation_gets_in_although_it_had_failed() {
+fn a_password_that_is_set_during_a_rotation_is_accepted_although_it_had_failed() {
     a_password_that_had_failed_gets_in_once_it_is_set(|configuration| configuration);
 }
 
 #[test]
-fn a_password_that_is_set_during_a_rotation_gets_through_the_soft_lockout_although_it_had_failed() {
+fn a_password_that_is_set_during_a_rotation_passes_soft_lockout_although_it_had_failed() {
     a_password_that_had_failed_gets_in_once_it_is_set(|configuration| configuration.section("softLockout", ""));
 }
 
 #[test]
-fn members_without_a_common_key_are_not_safe_but_a_rotation_is() {
+fn members_without_a_common_key_are_reported_as_not_safe_except_during_a_rotation() {
     let slapd = Slapd::start(&Settings::default());
     let files = Scratch::new("different-keys");
     slapd.add_user("alice", "right");

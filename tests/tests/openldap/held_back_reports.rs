@@ -1,5 +1,5 @@
-//! What the help desk is told about binds that were held back, and about the next bind. The oracle is slapd's counter, and
-//! what that bind meets.
+//! What the help desk is told about throttled binds, and about the next bind. The oracle is slapd's failure count, and
+//! the result of that next bind.
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -23,9 +23,9 @@ use serde_json::Value;
 use crate::every_directory::pasted_names::run;
 use crate::stopped_source_reports::{MAIL, RIGHT, bind, directory, explain, guess, protecting};
 
-/// A person's, between two tries.
+/// A person's pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(1_200);
-/// After this time, a change of the password is no longer fresh.
+/// After this time, a change of the password no longer counts as recent.
 const SETTLED: Duration = Duration::from_millis(3_600);
 
 /// Starts a proxy that has not seen Alice.
@@ -50,7 +50,7 @@ fn set_password(slapd: &Slapd, password: &str) {
 }
 
 #[test]
-fn an_owner_who_mistypes_twice_and_is_held_back_once_is_no_guesser() {
+fn a_user_who_mistypes_twice_and_is_throttled_once_is_not_reported_as_an_attacker() {
     let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, ""));
     assert_eq!(["typo", "tpyo", RIGHT].map(|password| bind(&proxy, MAIL, password)), [49; 3]);
@@ -63,7 +63,7 @@ fn an_owner_who_mistypes_twice_and_is_held_back_once_is_no_guesser() {
 }
 
 #[test]
-fn a_right_password_that_is_held_back_is_no_old_one_and_prevents_no_lockout() {
+fn a_throttled_correct_password_is_not_reported_as_old_or_as_a_prevented_lockout() {
     let slapd = directory("1800");
     let address = ports::free_address();
     let proxy = start(&protecting(&slapd, "").section("statusPage", &format!("address: \"{address}\"")));
@@ -94,7 +94,7 @@ fn a_right_password_that_is_held_back_is_no_old_one_and_prevents_no_lockout() {
 }
 
 #[test]
-fn a_right_password_that_a_lock_has_refused_is_no_old_one() {
+fn a_correct_password_rejected_during_a_lockout_is_not_reported_as_old() {
     let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, ""));
     fail_directly(&slapd, 5);
@@ -117,8 +117,8 @@ fn logins_just_after_a_lock_from_elsewhere_are_not_blamed_for_it() {
 }
 
 #[test]
-fn guesses_that_are_held_back_are_guesses_for_every_reader() {
-    // Two more, and the source is stopped.
+fn throttled_guesses_appear_as_guesses_in_every_report() {
+    // Two more guesses would block the source.
     const GUESSES: u64 = 24;
     let slapd = directory("1800");
     let files = Scratch::new("held-back");
@@ -145,7 +145,7 @@ fn guesses_that_are_held_back_are_guesses_for_every_reader() {
 }
 
 #[test]
-fn shadow_mode_is_said_to_forward_the_password_that_locks_the_account() {
+fn explain_says_that_shadow_mode_forwards_the_password_that_locks_the_account() {
     let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, "").section("cache", "mode: Shadow"));
     (0..4).for_each(|_| assert_eq!(bind(&proxy, MAIL, "old"), 49));
@@ -159,7 +159,7 @@ fn shadow_mode_is_said_to_forward_the_password_that_locks_the_account() {
 }
 
 #[test]
-fn the_root_dn_is_said_to_be_held_back_and_freed_by_a_flush() {
+fn explain_says_that_the_root_dn_is_throttled_and_that_a_flush_ends_it() {
     let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, ""));
     let root =
@@ -193,7 +193,7 @@ impl Script for FailTogether {
 }
 
 #[test]
-fn the_counter_of_a_standby_holds_nothing_back_while_the_primary_is_healthy() {
+fn the_failure_count_of_a_standby_throttles_nothing_while_the_primary_is_healthy() {
     let mut primary = directory("1800");
     let standby = directory("1800");
     let dn = Slapd::dn("alice");
@@ -213,7 +213,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_password_is_said_to_be_refused_by_the_state_of_its_account_and_not_by_its_ttl() {
+    fn explain_goes_by_the_account_state_and_not_the_ttl_to_say_if_a_password_is_rejected() {
         let slapd = directory("1800");
         let reading = Configuration::in_front_of(&slapd.endpoint()).section("directory", "checkSeconds: 1");
         let [long, short] = ["ttlSeconds: 900", "ttlSeconds: 1, firstTTLSeconds: 1"]
@@ -234,7 +234,7 @@ mod slow {
         assert_eq!(bind(&short, MAIL, "old"), 49);
         wait::until_true("the TTL to end", PATIENCE, || explain(&short)["entries"][0]["remainingSeconds"] == 0);
         sleep(PAUSE);
-        // It has never succeeded, so it gets one retry.
+        // The password has never succeeded, so it gets one retry.
         assert_eq!((told(&short).0, bind(&short, MAIL, "old")), (false, 49));
         wait::until_true("the TTL to end", PATIENCE, || explain(&short)["entries"][0]["remainingSeconds"] == 0);
         sleep(PAUSE);
@@ -245,7 +245,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn logins_that_lock_their_account_together_are_not_looked_for_elsewhere() {
+    fn a_lockout_by_concurrent_logins_is_not_blamed_on_failures_from_elsewhere() {
         const LOGINS: usize = 8;
         let slapd = directory("1800");
         let script = Arc::new(FailTogether { is_armed: AtomicBool::new(false), logins: Barrier::new(LOGINS) });

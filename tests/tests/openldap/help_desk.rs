@@ -21,7 +21,7 @@ use crate::stopped_source_reports::{MAIL, RIGHT, bind, directory, explain, guess
 const VPN: Ipv4Addr = Ipv4Addr::new(127, 20, 61, 8);
 
 #[test]
-fn a_shortened_list_of_locks_never_says_nobody() {
+fn a_truncated_list_of_lockouts_never_claims_that_no_account_is_locked() {
     let past = |number| {
         let dn = Slapd::dn(&format!("past-{number}"));
         format!("dn: {dn}\nobjectClass: inetOrgPerson\ncn: a\nsn: a\npwdAccountLockedTime: 20200101000000Z\n\n")
@@ -43,7 +43,7 @@ fn reading(slapd: &Slapd) -> Configuration {
 }
 
 #[test]
-fn after_a_lock_from_elsewhere_the_last_step_unlocks_and_the_owners_phone_is_not_blamed() {
+fn after_a_lockout_from_elsewhere_the_last_step_unlocks_and_the_users_phone_is_not_blamed() {
     let slapd = directory("1800");
     let (proxy, alice) = (reading(&slapd).start(), Slapd::dn("alice"));
     assert_eq!(bind(&proxy, MAIL, RIGHT), 0);
@@ -73,7 +73,7 @@ fn the_unlock_command_works_for_a_dn_that_needs_base64() {
 }
 
 #[test]
-fn a_lock_by_guesses_names_their_source_and_not_the_owners_phone() {
+fn a_lockout_by_guesses_names_their_source_and_not_the_users_phone() {
     let slapd = directory("1800");
     let proxy = reading(&slapd).start();
     assert_eq!(bind(&proxy, MAIL, RIGHT), 0);
@@ -89,7 +89,7 @@ fn a_lock_by_guesses_names_their_source_and_not_the_owners_phone() {
 }
 
 #[test]
-fn a_phone_with_an_old_password_gets_no_step_about_a_flush() {
+fn explain_suggests_no_flush_for_a_phone_with_an_old_password() {
     let slapd = directory("1800");
     let proxy = reading(&slapd).start();
     let [bob, carol] = [("bob", RIGHT), ("carol", "former")].map(|(user, password)| slapd.add_user(user, password));
@@ -110,7 +110,7 @@ fn a_phone_with_an_old_password_gets_no_step_about_a_flush() {
 }
 
 #[test]
-fn without_directory_explain_says_so_and_sees_that_no_server_is_up() {
+fn without_account_state_explain_says_so_and_reports_that_no_server_is_up() {
     let mut slapd = directory("1800");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     assert_eq!(bind(&proxy, MAIL, "typo"), 49);
@@ -147,7 +147,7 @@ fn all_spellings_of_a_dn_are_one_person() {
 }
 
 #[test]
-fn a_login_that_fails_without_an_account_is_not_taken_for_a_part_of_another() {
+fn a_failing_name_without_an_account_is_not_matched_to_a_longer_name() {
     let slapd = Slapd::start(&Settings::default());
     slapd.add_user("joann", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
@@ -157,7 +157,7 @@ fn a_login_that_fails_without_an_account_is_not_taken_for_a_part_of_another() {
 }
 
 #[test]
-fn a_password_that_is_refused_untried_leaves_one_line_for_each_cause() {
+fn a_password_rejected_without_being_forwarded_logs_one_line_for_each_cause() {
     let slapd = Slapd::start(&Settings::default());
     let names = ["a", "b", "c", "d", "e"].map(|name| slapd.add_user(name, "right"));
     let reading = Configuration::in_front_of(&slapd.endpoint()).section("directory", "");
@@ -214,7 +214,7 @@ fn the_commands_find_the_file_that_run_finds() {
 }
 
 #[test]
-fn check_warns_of_rights_that_the_address_of_the_proxy_has() {
+fn check_warns_of_permissions_that_are_granted_to_the_proxys_address() {
     const WARNING: &str = "every client of the proxy inherits the permission";
     for (who, is_warned) in [("peername.ip=127.0.0.1", true), ("users", false)] {
         let access = vec!["to dn.base=\"\" by * read".to_owned(), format!("to * by {who} read by * auth")];

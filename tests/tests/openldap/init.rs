@@ -43,7 +43,7 @@ fn binds(slapd: &Slapd) -> usize {
 }
 
 #[test]
-fn it_writes_private_files_and_a_ttl_that_outlasts_the_window() {
+fn init_writes_private_files_and_a_ttl_that_outlasts_the_observation_window() {
     let (slapd, reader) = start(&Settings::default());
     front::replace(&mut slapd.admin(), POLICY, &[("pwdFailureCountInterval", "1200")]);
     let init = Init::default();
@@ -71,7 +71,7 @@ fn it_writes_private_files_and_a_ttl_that_outlasts_the_window() {
 }
 
 #[test]
-fn with_a_certificate_it_serves_ldaps_and_shadow_mode_forwards_every_bind() {
+fn with_a_certificate_the_proxy_serves_ldaps_and_shadow_mode_forwards_every_bind() {
     let (slapd, _) = start(&Settings::default());
     let init = Init::default();
     let identity = slapd.authority().server("listener", &[]);
@@ -110,7 +110,7 @@ fn a_client_that_trusts_the_named_file_accepts_the_self_signed_certificate() {
 }
 
 #[test]
-fn the_printed_access_rule_is_all_that_is_missing() {
+fn adding_the_printed_access_rule_is_enough_to_read_accounts() {
     let closed = Settings { access: vec!["to * by self read by * auth".to_owned()], ..Settings::default() };
     let with_root = |rules: Vec<String>| Settings { access: rules, global: "access to * by * read", ..closed.clone() };
     let (mut slapd, reader) = start(&with_root(closed.access.clone()));
@@ -211,7 +211,7 @@ fn a_certificate_without_a_usable_name_gets_advice_that_works() {
 }
 
 #[test]
-fn cleartext_needs_its_option() {
+fn cleartext_requires_an_explicit_option() {
     let (mut slapd, reader) = start(&Settings::default());
     let init = Init::default();
     let arguments = [vec![slapd.endpoint().url()], init.account(&reader, PASSWORD)].concat();
@@ -302,7 +302,7 @@ fn servers_of_different_directories_are_rejected() {
 }
 
 #[test]
-fn text_from_the_directory_stays_text() {
+fn text_from_the_directory_cannot_inject_yaml_into_the_configuration() {
     const SUFFIX: &str = "o=x\u{2028}cache:{mode:Shadow}'y'`id`";
     let mut slapd = Slapd::start(&Settings::default());
     slapd.change_suffix(SUFFIX);
@@ -314,7 +314,7 @@ fn text_from_the_directory_stays_text() {
 }
 
 #[test]
-fn for_kubernetes_it_writes_a_manifest_without_the_password_and_quotes_the_commands() {
+fn for_kubernetes_init_writes_a_manifest_without_the_password_and_quotes_the_commands() {
     let slapd = Slapd::start(&Settings::default());
     let reader = slapd.add_user("o'brien $(id) `id`", PASSWORD);
     let init = Init::default();
@@ -362,7 +362,7 @@ fn a_terminal_prompts_for_the_password_without_echo() {
 }
 
 #[test]
-fn for_sidecars_it_writes_the_mode_and_names_the_label() {
+fn for_sidecars_init_writes_the_mode_and_names_the_label() {
     let slapd = Slapd::start(&Settings::default());
     let init = Init::default();
     let report = init.succeed(&[server(&slapd.ldaps()), options(&["--kubernetes=wiki", "--sidecar"])].concat());
@@ -453,7 +453,7 @@ fn the_printed_access_rule_works_for_a_dn_with_an_escaped_comma() {
 }
 
 #[test]
-fn for_kubernetes_it_converts_der_and_pfx_files_to_pem() {
+fn for_kubernetes_init_converts_der_and_pfx_files_to_pem() {
     let slapd = Slapd::shared();
     let identity = slapd.authority().server("init-converted", &[]);
     let certificate = identity.certificate_file.display();

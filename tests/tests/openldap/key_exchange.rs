@@ -10,7 +10,7 @@ use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::{ports, process};
 
-/// What every IPv4 host must take in one segment (RFC 9293 section 3.7.1).
+/// What every IPv4 host must accept in one segment (RFC 9293 section 3.7.1).
 const SMALLEST_SEGMENT: usize = 536;
 
 fn proxy(slapd: &Slapd, server: SocketAddr, fields: &str) -> Proxy {

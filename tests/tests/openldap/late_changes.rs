@@ -1,4 +1,4 @@
-//! A password change passes the proxy, but takes effect later. The owner tries the new password in between.
+//! A password change passes the proxy, but takes effect later. The user tries the new password in between.
 
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
@@ -23,7 +23,7 @@ fn a_password_that_a_transaction_sets_works_from_the_commit_on() {
 }
 
 #[test]
-fn an_aborted_transaction_forgets_nothing() {
+fn an_aborted_transaction_clears_no_cached_failure() {
     let slapd = Slapd::start(&Settings::default());
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let (front, dn) = (proxy.endpoint(), slapd.add_user("aborted", "former"));
@@ -38,7 +38,7 @@ fn an_aborted_transaction_forgets_nothing() {
 mod slow {
     use super::*;
 
-    /// `{SHA}` of `new`, as a client sends it that hashes passwords itself.
+    /// `{SHA}` of `new`, as sent by a client that hashes passwords itself.
     const HASHED: &str = "{SHA}wqawPxkN+ytKqR+K+NR3qbw0Adw=";
 
     #[test]
@@ -63,7 +63,7 @@ mod slow {
         }
         for (dn, value) in &accounts {
             wait::until_true("the change", PATIENCE, || replica.values(dn, "userPassword") == [value.as_bytes()]);
-            // The failure itself would last for 15 minutes.
+            // Otherwise, the cached failure would last for 15 minutes.
             wait::until_true("the new password", PATIENCE, || login(&front, dn, "new") == 0);
             let before = replica.refused_binds(dn);
             assert_eq!([(); 3].map(|()| login(&front, dn, "stale")), [49; 3]);

@@ -12,7 +12,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::stopped_source_reports::{MAIL, bind, directory, explain};
 
-/// Never answers the first searches that are meant.
+/// Never answers the first searches that match.
 struct Silence {
     is_meant: fn(&Request) -> bool,
     searches: usize,
@@ -45,9 +45,9 @@ fn start(front: &Front) -> Proxy {
 }
 
 #[test]
-fn a_survey_that_a_login_had_no_time_for_does_not_fail_the_help_desk() {
+fn a_policy_discovery_that_timed_out_during_a_login_does_not_make_explain_fail() {
     let slapd = directory("1800");
-    // One survey is the proxy's own, and the other that of the first login.
+    // The proxy starts one policy discovery itself, and the first login starts the other.
     let surveys = Silence::new(2, |request| request.asks_for("ipaDomainLevel"));
     let front = Front::before(slapd.endpoint(), surveys.clone());
     let proxy = start(&front);
@@ -79,7 +79,7 @@ fn a_late_read_does_not_count_a_prevented_lockout_by_the_policy_of_other_account
     wait::until_true("the policies", PATIENCE, || proxy.get("/api/v1/report").unwrap().1.contains("lockoutsPrevented"));
 
     assert_eq!(bind(&proxy, MAIL, "right"), 0);
-    // Her own policy allows five.
+    // The user's own policy allows five failures.
     (0..4).for_each(|_| assert_eq!(bind(&proxy, MAIL, "old"), 49));
     assert!(slapd.failures(&Slapd::dn("alice")) < 3, "otherwise this test shows nothing");
     assert_eq!(proxy.metric("bindproxy_lockouts_prevented_total", &[]), 0.0);

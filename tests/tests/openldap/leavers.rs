@@ -1,4 +1,5 @@
-//! The hashes of people who no longer log in: what the state file's copy in memory gives away, and how to get rid of it.
+//! The password hashes of users who no longer log in: what the in-memory copy of the state file reveals, and how to
+//! remove it.
 
 use std::process::Command;
 use std::time::Duration;
@@ -41,7 +42,7 @@ impl Host {
             .section("cache", &[file("stateFile", "failures"), file("keyFile", key), previous].concat())
     }
 
-    /// Returns whether somebody who opens the copy with one key can confirm the password of `dn` with another.
+    /// Returns whether an attacker who opens the copy with one key can confirm the password of `dn` with another.
     fn reveals(&self, dn: &str, opening: &[u8; 32], hashing: [u8; 32]) -> bool {
         let [copy] = memory_copies(self.memory.path()).try_into().unwrap();
         let contents = std::fs::read(copy).unwrap();
@@ -58,7 +59,7 @@ fn stop(mut proxy: Proxy) {
 }
 
 #[test]
-fn only_deleting_the_file_removes_a_hash_and_a_rotation_makes_it_need_the_old_key() {
+fn only_deleting_the_file_removes_a_hash_and_after_a_rotation_it_needs_the_old_key() {
     let host = Host::start();
     let Host { site, old, new, .. } = &host;
     let proxy = guessing::start(&host.with_keys("old", None));
@@ -88,7 +89,7 @@ fn after_a_rotation_without_any_login_the_file_opens_with_the_new_key() {
     let proxy = guessing::start(&host.with_keys("old", None));
     let dn = host.site.add_known_account("idle", &proxy.endpoint());
     stop(proxy);
-    // By a reload, and by a restart.
+    // Rotate the key once by a reload, and once by a restart.
     let proxy = guessing::start(&host.with_keys("old", None));
     proxy.reconfigure(&host.with_keys("new", Some("old")));
     stop(proxy);
@@ -98,7 +99,7 @@ fn after_a_rotation_without_any_login_the_file_opens_with_the_new_key() {
 }
 
 #[test]
-fn explain_does_not_call_a_password_good_that_was_lost_in_a_rotation() {
+fn explain_does_not_report_a_password_as_known_good_after_a_rotation_lost_it() {
     let host = Host::start();
     let proxy = guessing::start(&host.with_keys("old", None));
     let front = proxy.endpoint();
@@ -114,7 +115,7 @@ fn explain_does_not_call_a_password_good_that_was_lost_in_a_rotation() {
     let proxy = guessing::start(&host.with_keys("new", None));
     let front = proxy.endpoint();
     assert_eq!(good(&proxy), [false, true], "after a restart");
-    // At four failures of five, only a good password is sent.
+    // At four of five failures, only a known-good password is forwarded.
     for dn in [&away, &present] {
         assert_eq!(login_from(GUESSER, &front, dn, "a guess at the proxy"), 49);
         guessing::guess(&host.site.slapd.endpoint(), dn, 0..3);

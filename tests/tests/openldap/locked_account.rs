@@ -65,7 +65,7 @@ fn old_passwords_that_are_sent_without_a_pause_cause_at_most_one_failure_after_a
 }
 
 #[test]
-fn with_the_cache_alone_a_second_pass_does_not_show_where_the_correct_password_was() {
+fn with_the_cache_alone_repeating_the_guesses_does_not_reveal_the_correct_password() {
     let site = Site::start(&Settings::default());
     let proxy = Configuration::in_front_of(&site.slapd.endpoint()).section("cache", "firstTTLSeconds: 300").start();
     let dn = site.add_known_account("alice", &proxy.endpoint());
@@ -92,7 +92,7 @@ fn the_first_rejection_costs_the_same_requests_for_a_name_without_an_account() {
 }
 
 #[test]
-fn a_burst_at_a_locked_account_gets_its_rejections() {
+fn every_bind_of_a_burst_at_a_locked_account_gets_a_rejection() {
     let site = Site::start(&Settings::default());
     let proxy = guessing::start(&tracking(&site));
     let (front, dn) = (proxy.endpoint(), site.add_known_account("alice", &proxy.endpoint()));

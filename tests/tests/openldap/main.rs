@@ -80,8 +80,8 @@ use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
 use bindproxy_tests::unlocking::ldapmodify_options;
 use every_directory::Quirks;
 
-/// A directory that tells a lock by the password policy control (`ppolicy_use_lockout`) and knows LDAPv2, unlike
-/// [`Slapd::shared`].
+/// A directory that reports a lockout in the password policy control (`ppolicy_use_lockout`) and supports LDAPv2,
+/// unlike [`Slapd::shared`].
 fn directory() -> &'static Slapd {
     static TELLING: OnceLock<Slapd> = OnceLock::new();
     let settings = Settings { shows_lockout: true, allows_version_2: true, ..Settings::default() };

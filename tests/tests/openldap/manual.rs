@@ -1,4 +1,4 @@
-//! Plays the story of `docs/commands.md`, and compares the page with what the commands print.
+//! Runs the scenario of `docs/commands.md`, and compares the page with what the commands print.
 
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -85,7 +85,7 @@ fn the_page_of_the_commands_shows_their_real_output() {
 }
 
 #[test]
-fn the_script_for_trying_out_shows_why_slapd_did_not_start() {
+fn the_tryout_script_shows_why_slapd_did_not_start() {
     packages::require(&["/usr/sbin/slapd"]);
     let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
     let files = Scratch::new("try");
@@ -115,7 +115,7 @@ fn with_real_output(page: &str) -> String {
     });
     let front = Endpoint::tcp(site.listener);
     assert_eq!(login(&front, ALICE, "old-password"), 49);
-    // After the first event, the other failures all go into the one that is written at the stop.
+    // After the first event, all other failures go into the event that is written at shutdown.
     wait::until_true("the first audit event", PATIENCE, || !site.events().is_empty());
     (0..9).for_each(|_| assert_eq!(login(&front, ALICE, "old-password"), 49));
     assert_eq!(login(&front, ALICE, "correct-horse"), 0);

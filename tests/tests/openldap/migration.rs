@@ -66,7 +66,7 @@ pub(crate) fn expect_to_leave(mut client: Connection) {
 }
 
 #[test]
-fn after_sighup_a_client_finishes_its_paged_search_and_leaves_a_removed_server_although_no_other_works() {
+fn after_sighup_a_client_finishes_paging_and_leaves_a_removed_server_even_if_no_other_works() {
     let old = with_alice(&Settings::default());
     old.add_user("bob", "right");
     let proxy = in_front_of(&old.endpoint()).start();
@@ -101,7 +101,7 @@ fn a_request_to_a_frozen_removed_server_ends() {
 }
 
 #[test]
-fn clients_on_shared_connections_leave_too() {
+fn clients_on_shared_connections_also_leave_a_removed_server() {
     let old = with_alice(&Settings::default());
     let new = with_alice(&Settings::default());
     let policy = format!("{OFTEN}, sharing: {{mode: SameCredentials, afterMilliseconds: 0}}");
@@ -157,7 +157,7 @@ fn removing_a_ca_disconnects_only_the_clients_whose_server_it_signed() {
 }
 
 #[test]
-fn a_server_that_can_authenticate_no_user_does_not_end_the_wait() {
+fn a_change_to_a_server_that_can_authenticate_no_user_stays_pending() {
     let mut old = with_alice(&Settings::default());
     let empty = Slapd::start(&Settings { is_empty: true, ..Settings::default() });
     let mut other = Slapd::start(&Settings::default());
@@ -194,7 +194,7 @@ fn an_unreplicated_copy_is_a_valid_destination() {
 }
 
 #[test]
-fn the_failures_of_a_removed_server_are_withdrawn_only_if_it_never_authenticated_a_user() {
+fn the_failures_of_a_removed_server_are_cleared_only_if_it_never_authenticated_a_user() {
     let real = with_alice(&Settings::default());
     let without_alice = Slapd::start(&Settings::default());
     let staging = Slapd::start(&Settings::default());
@@ -255,7 +255,7 @@ impl Move {
 }
 
 #[test]
-fn the_service_accounts_password_waits_with_the_change_of_servers() {
+fn a_new_service_account_password_is_not_used_while_the_change_of_servers_is_pending() {
     let mut site = Move::start();
     site.new.stop();
     let without_ca = site.new.ldaps().secured(Security::Ldaps, &site.files.join("not-yet-there.crt"));
@@ -272,7 +272,7 @@ fn the_service_accounts_password_waits_with_the_change_of_servers() {
 }
 
 #[test]
-fn a_password_that_arrives_before_the_change_gets_one_more_attempt() {
+fn a_service_account_password_that_arrives_before_the_server_change_gets_one_more_attempt() {
     let site = Move::start();
     site.files.write("password", "new password");
     wait::until_true("the failure", PATIENCE, || site.old.refused_binds(&Slapd::dn("reader")) == 1);
@@ -305,7 +305,7 @@ fn a_bind_that_fails_during_the_change_does_not_send_the_new_password_to_the_old
 }
 
 #[test]
-fn members_that_move_one_at_a_time_try_the_old_password_once_and_keep_reading_until_they_move() {
+fn members_that_move_one_at_a_time_try_the_old_password_once_and_keep_reading_accounts() {
     let Move { old, new, files, .. } = Move::start();
     let cluster = Cluster::new(files.path(), "corp", 3);
     let configuration =
@@ -333,7 +333,7 @@ fn members_that_move_one_at_a_time_try_the_old_password_once_and_keep_reading_un
 }
 
 #[test]
-fn sighup_with_a_rejected_file_does_not_take_the_new_ca() {
+fn sighup_with_a_rejected_file_does_not_load_the_new_ca() {
     let slapd = with_alice(&Settings::default());
     let files = Scratch::new("ca");
     let ca_file = files.write("directory-ca.crt", fs::read(&slapd.authority().ca_file).unwrap());
@@ -383,7 +383,7 @@ fn a_reload_warns_if_it_loses_the_hashing_key() {
 }
 
 #[test]
-fn a_proxy_leaves_the_reload_socket_of_another_alone() {
+fn a_proxy_does_not_take_over_the_reload_socket_of_another_proxy() {
     let files = Scratch::new("socket");
     let socket = files.join("reload.sock");
     let configuration = in_front_of(&Slapd::shared().endpoint()).variable("BINDPROXY_RELOAD_SOCKET", &socket);

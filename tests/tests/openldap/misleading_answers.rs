@@ -1,4 +1,4 @@
-//! Answers by which the help desk or an administrator would do the wrong thing.
+//! Cases in which a misleading answer would make the help desk or an administrator do the wrong thing.
 
 use std::net::SocketAddr;
 use std::process::Command;
@@ -21,7 +21,7 @@ fn get(proxy: &Proxy, route: &str) -> Value {
 }
 
 #[test]
-fn every_member_lists_a_stop_and_shows_that_the_guesses_go_on() {
+fn every_member_lists_a_block_and_shows_that_the_guesses_continue() {
     let slapd = directory("1800");
     let files = Scratch::new("stops");
     let [attacked, other] = two_members(&protecting(&slapd, ""), &files);
@@ -61,7 +61,7 @@ fn sign_in(proxy: &Proxy, page: SocketAddr, name: &str) -> String {
 }
 
 #[test]
-fn with_exactly_the_printed_rule_people_are_found_and_can_sign_in() {
+fn the_printed_access_rule_is_enough_to_find_people_and_let_them_sign_in() {
     let closed = "to * by anonymous auth by * none".to_owned();
     let mut slapd = Slapd::start(&Settings { access: vec![closed.clone()], ..Settings::default() });
     let reader = slapd.add_user("reader", RIGHT);
@@ -98,7 +98,7 @@ fn status_warns_while_accounts_cannot_be_read() {
 }
 
 #[test]
-fn a_lock_that_the_directory_does_not_name_is_not_claimed() {
+fn explain_does_not_claim_a_lockout_that_the_directory_does_not_report() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("silently-locked", RIGHT);

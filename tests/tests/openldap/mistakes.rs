@@ -61,7 +61,7 @@ pub(crate) fn works(upstream: &str) {
 }
 
 #[test]
-fn each_mistake_is_reported_with_its_remedy() {
+fn each_mistake_is_reported_with_its_fix() {
     let mut slapd = Slapd::start(&Settings { names: vec!["ldap.corp.example".into()], ..Settings::default() });
     let ca = slapd.authority().ca_file.clone();
     let ca = ca.display();
@@ -86,7 +86,7 @@ fn each_mistake_is_reported_with_its_remedy() {
     fails(&tls(secure, &format!("mode: StartTLS, caFile: {ca}")), &["tls.mode: LDAPS"]);
     fails_within(2, "host: dc1.invalid, tls: {mode: LDAPS}", &["cannot resolve dc1.invalid", "correct host"]);
 
-    // Connections are completed by the kernel, and nobody reads them: some servers wait for the rest of a message.
+    // The kernel accepts connections, but nothing reads from them, like a server that waits for the rest of a message.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = silent.local_addr().expect("its address").port();
     let at = |tls: &str| format!("host: 127.0.0.1, port: {port}, tls: {{{tls}}}");
@@ -108,7 +108,7 @@ fn each_mistake_is_reported_with_its_remedy() {
 }
 
 #[test]
-fn a_server_that_demands_a_certificate_of_the_proxy_is_told_by_the_field_for_it() {
+fn check_names_the_field_to_set_if_a_server_demands_a_client_certificate() {
     for tls in [TlsOffer::All, TlsOffer::Version12] {
         let slapd = Slapd::start(&Settings { demands_certificates: true, tls, ..Settings::default() });
         let ca_file = slapd.authority().ca_file.display();
@@ -123,7 +123,7 @@ fn a_server_that_demands_a_certificate_of_the_proxy_is_told_by_the_field_for_it(
 }
 
 #[test]
-fn what_contradicts_itself_is_a_bad_configuration() {
+fn contradictory_settings_are_a_configuration_error() {
     let (status, output) = check("host: a, tls: {mode: LDAPS, caFile: ca.pem, pinnedCertificateFile: dc1.pem}", 60);
     assert_eq!(status, Some(2), "{output}");
     assert!(output.contains("upstreams[0].tls.pinnedCertificateFile: "), "{output}");
@@ -132,10 +132,10 @@ fn what_contradicts_itself_is_a_bad_configuration() {
 mod slow {
     use super::*;
 
-    /// Self-signed, of version 1, expired, for another name; over each version of TLS.
+    /// Covers certificates that are self-signed, version 1, expired, or issued for another name, over each TLS version.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_pinned_certificate_is_accepted_whatever_it_is_and_no_other() {
+    fn any_pinned_certificate_is_accepted_and_no_other() {
         let mut slapd = Slapd::start(&Settings::default());
         let dn = slapd.add_user("pinned", "right");
         let secure = slapd.ldaps().socket_address();

@@ -15,7 +15,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use super::every_directory::not_poisoned::{State, ends_at_once};
 
 #[test]
-fn the_refusal_of_an_account_locked_by_an_administrator_is_not_remembered() {
+fn the_rejection_of_an_account_locked_by_an_administrator_is_not_cached() {
     ends_at_once(&State {
         user: "locked-by-admin",
         begin: (Change::Replace, "pwdAccountLockedTime", &[b"000001010000Z"]),
@@ -26,7 +26,7 @@ fn the_refusal_of_an_account_locked_by_an_administrator_is_not_remembered() {
 }
 
 #[test]
-fn the_refusal_of_an_expired_account_is_not_remembered() {
+fn the_rejection_of_an_expired_account_is_not_cached() {
     ends_at_once(&State {
         user: "ended",
         begin: (Change::Replace, "pwdEndTime", &[b"20200101000000Z"]),
@@ -37,7 +37,7 @@ fn the_refusal_of_an_expired_account_is_not_remembered() {
 }
 
 #[test]
-fn the_refusal_of_an_expired_password_is_not_remembered() {
+fn the_rejection_of_an_expired_password_is_not_cached() {
     ends_at_once(&State {
         user: "expired",
         begin: (Change::Replace, "pwdChangedTime", &[b"20200101000000Z"]),
@@ -47,9 +47,9 @@ fn the_refusal_of_an_expired_password_is_not_remembered() {
     });
 }
 
-/// FreeIPA sends that control for a wrong password, also without a text.
+/// FreeIPA sends the Netscape control for an incorrect password, also without a diagnostic message.
 #[test]
-fn nor_is_it_remembered_if_it_has_the_netscape_control() {
+fn the_rejection_of_an_expired_password_with_the_netscape_control_is_not_cached() {
     let slapd = Slapd::start(&Settings { sends_netscape_controls: true, ..Settings::default() });
     for asks in ["Auto", "Never"] {
         let fields = format!("requestPasswordPolicy: {asks}");
@@ -63,10 +63,10 @@ fn nor_is_it_remembered_if_it_has_the_netscape_control() {
     }
 }
 
-/// A directory that does not tell a lock from a wrong password: the last good password of the name
-/// is refused for `firstTTLSeconds` after the unlock at most.
+/// This directory gives the same answer for a lockout as for an incorrect password. After the unlock, the name's last
+/// known-good password is rejected for at most `firstTTLSeconds`.
 #[test]
-fn after_a_silent_lock_an_unlock_at_the_server_works_within_the_first_ttl() {
+fn after_an_unreported_lockout_an_unlock_at_the_server_works_within_the_first_ttl() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "firstTTLSeconds: 1").start();
     let dn = slapd.add_user("locked-silently", "right");
@@ -80,7 +80,7 @@ fn after_a_silent_lock_an_unlock_at_the_server_works_within_the_first_ttl() {
 
 /// An unlock that passes through the proxy is seen.
 #[test]
-fn after_a_silent_lock_an_unlock_through_the_proxy_works_at_once() {
+fn after_an_unreported_lockout_an_unlock_through_the_proxy_works_at_once() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("unlocked-through", "right");
@@ -145,7 +145,7 @@ fn a_malformed_name_reaches_the_directory_every_time() {
 /// With an unknown critical control the directory must refuse the operation itself, whatever is
 /// known about the password.
 #[test]
-fn the_refusal_of_an_unknown_critical_control_is_not_remembered() {
+fn the_rejection_of_an_unknown_critical_control_is_not_cached() {
     let slapd = Slapd::start(&Settings::default());
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("critical", "right");
@@ -163,7 +163,7 @@ fn the_refusal_of_an_unknown_critical_control_is_not_remembered() {
     assert_eq!(slapd.failures(&dn), 0);
 }
 
-/// A password policy control that is malformed (slapd takes no value) is the directory's to refuse.
+/// Only the directory may reject a malformed password policy control. slapd accepts that control only without a value.
 #[test]
 fn a_malformed_password_policy_control_is_not_answered_from_the_cache() {
     let slapd = Slapd::shared();
@@ -179,7 +179,7 @@ fn a_malformed_password_policy_control_is_not_answered_from_the_cache() {
 }
 
 #[test]
-fn a_refused_bind_of_version_2_does_not_keep_the_right_password_out() {
+fn a_rejected_ldapv2_bind_does_not_cause_the_correct_password_to_be_rejected() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("historical", "right");
@@ -189,7 +189,7 @@ fn a_refused_bind_of_version_2_does_not_keep_the_right_password_out() {
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
 }
 
-/// SASL PLAIN failures say 49, and are no simple bind.
+/// SASL PLAIN failures have result code 49, but are not simple binds.
 #[test]
 fn sasl_plain_reaches_the_directory_every_time() {
     let slapd = Slapd::start(&Settings::default());
@@ -210,10 +210,10 @@ fn sasl_plain_reaches_the_directory_every_time() {
     assert_eq!(bind("right"), right);
 }
 
-/// EXTERNAL at the directory's unix socket means the user of the process at the other end, and that
-/// is the proxy: a client must not become what the proxy may be.
+/// At the directory's unix socket, EXTERNAL authenticates the user of the connecting process, which is the proxy. A
+/// client must not get the proxy's identity.
 #[test]
-fn sasl_external_never_lends_the_proxys_identity() {
+fn sasl_external_never_gives_a_client_the_proxys_identity() {
     let slapd = Slapd::shared();
     let mut direct = slapd.unix().connect();
     assert_eq!(direct.ask(&request::bind_sasl("EXTERNAL", Some(b""))).code(), 0);
@@ -232,10 +232,10 @@ fn sasl_external_never_lends_the_proxys_identity() {
     }
 }
 
-/// The proxy asks for the password policy control to learn more; a client that did not ask for it
-/// sees none, in a forwarded answer as in a replay, and one that did sees the directory's own.
+/// The proxy requests the password policy control to get more information. A client that did not request it gets no
+/// control, in forwarded and cached answers alike. A client that did gets the directory's own.
 #[test]
-fn password_policy_response_goes_to_those_who_asked() {
+fn only_clients_that_requested_the_password_policy_response_get_it() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let policy = request::control(PASSWORD_POLICY, false, None);

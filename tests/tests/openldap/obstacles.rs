@@ -1,4 +1,4 @@
-//! What OpenLDAP can put before the right password.
+//! The account states in which OpenLDAP rejects the correct password.
 
 use crate::every_directory::obstacles::{Obstacle, assert_advice_works, clear, reset, set};
 
@@ -7,7 +7,7 @@ const LONG_AGO: &str = "20200101000000Z";
 const LOCKED: [&str; 2] = ["because the account was locked", "unlock"];
 
 #[test]
-fn the_advice_for_each_obstacle_lets_the_owner_in() {
+fn following_the_advice_for_each_login_obstacle_lets_the_user_log_in() {
     assert_advice_works(&[
         Obstacle {
             user: "aged",

@@ -10,10 +10,9 @@ use bindproxy_tests::wait::{self, PATIENCE};
 
 const HASTY: &str = "connectTimeoutSeconds: 1, requestTimeoutSeconds: 1";
 
-/// The process stands still with its sockets open: connections are accepted by the kernel, and
-/// nothing is answered.
+/// The process is frozen with its sockets open: the kernel accepts connections, but nothing is answered.
 #[test]
-fn a_frozen_directory_locks_nobody() {
+fn a_frozen_directory_locks_no_account() {
     let slapd = Slapd::start(&Settings::default());
     let with = |policy| Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy);
     let proxy = with(PATIENT).start();
@@ -30,7 +29,7 @@ fn a_frozen_directory_locks_nobody() {
     wait::until_true("the directory to be used again", PATIENCE, || {
         try_login(&proxy.endpoint(), &dn, "right") == Some(0)
     });
-    // What was written while it stood still is evaluated now, once each.
+    // The binds that were written while slapd was frozen are evaluated now, once each.
     let written = |password: &str| login(&proxy.endpoint(), &dn, password);
     assert_eq!(written("stale"), 49);
     assert!(slapd.failures(&dn) <= 1, "{} failures", slapd.failures(&dn));
@@ -67,7 +66,7 @@ fn a_directory_that_demands_a_client_certificate_works_only_with_one() {
     let dn = slapd.add_user("with-certificate", "right");
     let checked = format!("{PATIENT}, healthCheck: {{intervalSeconds: 1}}");
     let without = Configuration::in_front_of(&slapd.ldaps()).section("upstreamPolicy", &checked).start();
-    // TLS 1.3 tells only after the handshake that a certificate is missing: connections come about, and are of no use.
+    // TLS 1.3 reports a missing certificate only after the handshake, so connections are established but unusable.
     wait::until_true("the directory to be taken for down", PATIENCE, || {
         assert_eq!(try_login(&without.endpoint(), &dn, "right"), None);
         without.metric("bindproxy_upstream_up", &[("upstream", "directory")]) == 0.0
@@ -81,7 +80,7 @@ fn a_directory_that_demands_a_client_certificate_works_only_with_one() {
         let upstream = Endpoint { identity: Some(identity.clone()), ..endpoint };
         let with = Configuration::in_front_of(&upstream).section("upstreamPolicy", PATIENT).start();
         assert_eq!(login(&with.endpoint(), &dn, "right"), 0);
-        // A client without a certificate must not act under the proxy's.
+        // A client without a certificate must not act with the identity of the proxy's certificate.
         let mut client = with.endpoint().connect();
         let external = bindproxy_tests::request::bind_sasl("EXTERNAL", Some(b""));
         assert_eq!(client.ask(&external).code(), 7);

@@ -10,8 +10,8 @@ use bindproxy_tests::{ber, crowd};
 use super::every_directory::setting;
 use super::every_directory::stale_password::too_early;
 
-/// The failure of the last good password empties the name's other entries once per `ttlSeconds`;
-/// what comes back sooner is refused no longer than `firstTTLSeconds`.
+/// A failure of the last known-good password clears the name's other entries at most once per `ttlSeconds`. A password
+/// that becomes correct again sooner is rejected for no longer than `firstTTLSeconds`.
 #[test]
 fn a_password_changed_back_and_forth_at_the_server_is_accepted_each_time() {
     let slapd = Slapd::shared();
@@ -43,7 +43,7 @@ fn a_reset_under_another_spelling_of_the_dn_works_at_once() {
 
 /// A change that the directory refused changes nothing: the stale password stays in the cache.
 #[test]
-fn a_refused_change_forgets_nothing() {
+fn a_rejected_password_change_clears_no_cached_failure() {
     let (slapd, proxy) = setting();
     let front = proxy.endpoint();
     let dn = too_early(slapd, &front, "refused");
@@ -58,7 +58,7 @@ fn a_refused_change_forgets_nothing() {
 }
 
 #[test]
-fn a_new_password_reaches_every_spelling_that_the_directory_takes() {
+fn a_new_password_works_under_every_spelling_that_the_directory_accepts() {
     let (slapd, proxy) = setting();
     let (front, dn) = (proxy.endpoint(), slapd.add_user("jürgen ωμέγα", "old"));
     let spellings = ["JÜRGEN ΩΜΈΓΑ", "jürgen ωμέγα", "Jürgen   ωμέγα"].map(Slapd::dn);

@@ -11,7 +11,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 
 const DISTRUSTED: &str = "bindproxy_upstream_distrusted";
 
-/// Accounts do not lock: with `{SASL}` that is for the one who checks the password.
+/// Accounts do not lock, because with `{SASL}` that is the job of the password backend.
 const NO_LOCKOUT: &str = "dn: cn=none,ou=policies,dc=example,dc=org
 objectClass: device
 objectClass: pwdPolicy
@@ -39,12 +39,12 @@ fn distrusted(proxy: &Proxy) -> bool {
     proxy.metric(DISTRUSTED, &[("upstream", "directory")]) == 1.0
 }
 
-/// A site of six people, and a service whose password slapd has itself.
+/// A site with six users, and a service whose password slapd stores itself.
 #[test]
-fn nobody_is_shut_out_after_an_outage() {
+fn no_user_is_rejected_after_an_outage_of_the_password_backend() {
     let (slapd, proxy, users) = fixture(6);
     let front = proxy.endpoint();
-    // Somebody tries another password before anybody can tell that something is wrong.
+    // Each user tries another password before the proxy can tell that something is wrong.
     for dn in &users {
         set_password(&slapd, dn, "{SASL}somebody@example.org");
     }
@@ -71,9 +71,9 @@ fn nobody_is_shut_out_after_an_outage() {
     assert!(proxy.log().contains("accepts passwords again"), "{}", proxy.log());
 }
 
-/// Many passwords are changed on one day, and everybody's old devices fail at once: the others log in.
+/// Many passwords are changed on one day, and all these users' old devices fail at once. The other users still log in.
 #[test]
-fn a_day_of_changed_passwords_is_no_outage() {
+fn many_password_changes_in_one_day_are_not_mistaken_for_an_outage() {
     let (slapd, proxy, users) = fixture(30);
     let front = proxy.endpoint();
     let (changed, others) = users.split_at(8);
@@ -88,9 +88,9 @@ fn a_day_of_changed_passwords_is_no_outage() {
     assert!(!distrusted(&proxy));
 }
 
-/// Applications that keep what the person typed send its code again.
+/// Applications that store what the user typed send the same one-time code again.
 #[test]
-fn used_one_time_codes_are_no_outage() {
+fn reused_one_time_codes_are_not_mistaken_for_an_outage() {
     // The first code for this secret, from RFC 4226 appendix D.
     const SECRET: &str = "12345678901234567890";
     const PASSWORD_AND_CODE: &str = "right755224";

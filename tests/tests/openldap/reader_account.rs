@@ -1,4 +1,4 @@
-//! The login of the reader account, at several servers and under load.
+//! The login of the service account, at several servers and under load.
 
 use std::io;
 use std::sync::Arc;
@@ -71,7 +71,7 @@ fn a_standby_with_another_password_fails_once_and_leaves_the_primary_protected()
 }
 
 #[test]
-fn a_wrong_password_fails_twice_at_any_number_of_servers_with_one_counter() {
+fn an_incorrect_password_fails_twice_at_any_number_of_servers_that_share_a_failure_count() {
     let closed = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
     for settings in [Settings::default(), closed] {
         let slapd = Slapd::start(&settings);
@@ -85,7 +85,8 @@ fn a_wrong_password_fails_twice_at_any_number_of_servers_with_one_counter() {
     }
 }
 
-/// Lets no login of the reader account pass until `WITH_OTHERS` are under way, except the first, which proves it.
+/// Holds all logins of the service account until `WITH_OTHERS` are in flight, except the first, which proves that the
+/// password is correct.
 #[derive(Default)]
 struct Meeting {
     is_on: AtomicBool,
@@ -105,7 +106,7 @@ impl Script for Meeting {
 }
 
 #[test]
-fn logins_of_the_reader_account_do_not_wait_for_each_other() {
+fn logins_of_the_service_account_do_not_wait_for_each_other() {
     let slapd = with_reader(PASSWORD);
     let names: Vec<String> =
         (0..3 * WITH_OTHERS).map(|number| slapd.add_user(&format!("u{number}"), "right")).collect();
@@ -124,13 +125,13 @@ fn logins_of_the_reader_account_do_not_wait_for_each_other() {
 }
 
 #[test]
-fn a_password_that_was_changed_at_a_quiet_time_fails_once_under_a_rush() {
+fn a_password_that_was_changed_while_idle_fails_once_in_a_burst_of_logins() {
     let slapd = with_reader(PASSWORD);
     let (reader, reading) = (Slapd::dn("reader"), reading(&[(slapd.endpoint(), 0)], PASSWORD));
     let names: Vec<String> = (0..20).map(|number| slapd.add_user(&format!("u{number}"), "right")).collect();
     wait_for_access(&reading, 0, "Readable");
     slapd.modify(&reader, &[(Change::Replace, "userPassword", &[b"next"])]);
-    // The last success of the reader account proves its password for a second.
+    // After a successful login, the service account's password counts as correct for one second.
     thread::sleep(std::time::Duration::from_millis(1_100));
     thread::scope(|scope| {
         for name in &names {

@@ -1,4 +1,5 @@
-//! `bindproxy reload` succeeds only if the files have become active, and the commands tell what a reload cannot refuse.
+//! `bindproxy reload` succeeds only if the files have become active, and the commands report problems that a reload
+//! cannot reject.
 
 use std::fs;
 use std::process::Command;
@@ -22,7 +23,7 @@ pub(crate) fn expect_to_wait(proxy: &Proxy, told: &str) {
 }
 
 #[test]
-fn it_prints_the_verdict_and_fails_unless_the_change_is_active() {
+fn reload_prints_the_verdict_and_fails_unless_the_change_is_active() {
     let usual = Configuration::in_front_of(&Slapd::shared().endpoint());
     let proxy = usual.start();
     let before = proxy.configuration_hash();
@@ -41,7 +42,7 @@ fn it_prints_the_verdict_and_fails_unless_the_change_is_active() {
 }
 
 #[test]
-fn it_needs_the_admin_token_which_may_just_have_changed() {
+fn reload_needs_the_admin_token_which_may_just_have_changed() {
     let proxy = Configuration::in_front_of(&Slapd::shared().endpoint()).start();
     let files = Scratch::new("token");
     let with_token = format!("admin: {{tokenFile: {:?}, ", files.write("token", "the-first-token-of-two"));
@@ -55,7 +56,7 @@ fn it_needs_the_admin_token_which_may_just_have_changed() {
 }
 
 #[test]
-fn expired_certificates_are_told_and_change_no_exit_status() {
+fn expired_certificates_are_reported_without_changing_the_exit_status() {
     let files = Scratch::new("expired");
     let authority = Slapd::shared().authority();
     let usual = Configuration::in_front_of(&Slapd::shared().endpoint());

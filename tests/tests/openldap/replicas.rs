@@ -10,12 +10,12 @@ use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-/// The default of `directory.checkSeconds`, and a moment.
+/// The default of `directory.checkSeconds`, plus a margin.
 const CHECKED: Duration = Duration::from_millis(2_300);
 const FIRST_TTL: &str = "firstTTLSeconds: 1";
 
 #[test]
-fn a_new_password_is_right_soon_after_the_replica_has_it() {
+fn a_new_password_is_accepted_soon_after_the_replica_has_it() {
     let replica = Slapd::start(&Settings::default());
     let portal = Slapd::start(&Settings::default());
     let proxy = Configuration::default()
@@ -31,7 +31,7 @@ fn a_new_password_is_right_soon_after_the_replica_has_it() {
         portal.modify(&dn, &[(Change::Replace, "userPassword", &[b"new"])]);
         assert_eq!(login(&portal.endpoint(), &dn, "new"), 0);
         if stale_device_first {
-            // A replica that is told of the old password's end before it has the new one: the account was reset twice.
+            // The account was reset twice, so the replica drops the old password before it has the newest one.
             replica.modify(&dn, &[(Change::Replace, "userPassword", &[b"between"])]);
             assert_eq!(login(&front, &dn, "old"), 49);
         }
@@ -41,9 +41,9 @@ fn a_new_password_is_right_soon_after_the_replica_has_it() {
     }
 }
 
-/// A password that is wrong for good costs one attempt more, and no third.
+/// A password that stays incorrect costs one extra attempt, but no third.
 #[test]
-fn a_wrong_password_is_asked_about_twice() {
+fn an_incorrect_password_reaches_the_directory_exactly_twice() {
     let one = Slapd::start(&Settings::default());
     let other = Slapd::start(&Settings::default());
     let proxy = Configuration::default()
@@ -71,13 +71,13 @@ mod slow {
     /// The proxy refuses the new password because it came too early, but only until the replica has it.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn with_account_state_a_new_password_is_right_as_soon_as_the_replica_has_it() {
+    fn with_account_state_a_new_password_is_accepted_as_soon_as_the_replica_has_it() {
         let provider = Slapd::start(&Settings { provides_sync: true, ..Settings::default() });
         let dn = provider.add_user("early", "old");
         let follows = Some(provider.endpoint());
         let replica = Slapd::start(&Settings { follows, ..Settings::default() });
         wait::until_true("the replica to have the account", PATIENCE, || login(&replica.endpoint(), &dn, "old") == 0);
-        // OpenLDAP shows that changes can be read only if there was one.
+        // OpenLDAP shows that password changes are readable only after there has been one.
         provider.modify(&provider.add_user("other", "former"), &[(Change::Replace, "userPassword", &[b"present"])]);
         let proxy = Configuration::in_front_of(&replica.endpoint()).section("directory", "").start();
         let front = proxy.endpoint();

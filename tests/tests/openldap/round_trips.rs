@@ -21,7 +21,7 @@ fn slapd() -> Slapd {
 fn slapd_with_reader(settings: &Settings, stored_password: &str) -> Slapd {
     let slapd = Slapd::start(settings);
     slapd.add_user("reader", stored_password);
-    // OpenLDAP shows that changes and failures can be read only if there was one.
+    // OpenLDAP shows that password changes and failures are readable only after there has been one.
     let changed = slapd.add_user("changed", "former");
     slapd.modify(&changed, &[(Change::Replace, "userPassword", &[b"present"])]);
     assert_eq!(login(&slapd.endpoint(), &changed, "former"), 49);
@@ -96,17 +96,17 @@ mod slow {
     /// bcrypt of `reader-password`, at a cost of 10.
     const SLOW_HASH: &str = "{CRYPT}$2b$10$abcdefghijklmnopqrstuu8MJnpSqnyCfmnItaJ5Gur53GWvsQBAK";
 
-    /// Waits for the health check to find, so many times, that the connection which it keeps is alive.
+    /// Waits until the health check has found its persistent connection alive the given number of times.
     fn checks(slapd: &Slapd, count: usize) {
         let probes = || slapd.logged("SRCH attr=1.1");
         let before = probes();
         wait::until_true("health checks", 2 * PATIENCE, || probes() >= before + count);
     }
 
-    /// Returns the results of logins that may each make only so many round trips.
+    /// Returns the results of logins that may each make only the given number of round trips.
     ///
-    /// The proxy is stopped until all are sent. So each takes a connection that was idle before, and none on which the proxy
-    /// has spent some of the round trips in the background.
+    /// The proxy is frozen until all are sent. So each takes a connection that was idle before, and none on which the
+    /// proxy has spent some of the round trips in the background.
     fn at_once<const N: usize>(
         proxy: &Proxy,
         network: &Forwarder,
@@ -124,8 +124,8 @@ mod slow {
         })
     }
 
-    /// Starts a proxy without health checks. It then has no evidence that idle connections survive, and distrusts each
-    /// one after [`REST`]. With health checks, that would take a longer pause than any before it.
+    /// Starts a proxy without health checks. It then has no evidence that idle connections survive, and stops trusting
+    /// each one after [`REST`]. With health checks, that would take a longer pause than any before it.
     fn without_checks(network: &Forwarder, reuses_connections: bool) -> Reading {
         let configuration = Configuration::in_front_of(&network.endpoint());
         let policy = format!("healthCheck: {{enabled: false}}, reuseConnections: {reuses_connections}");
@@ -139,11 +139,11 @@ mod slow {
         proxy.wait_for_gauge("bindproxy_upstream_connections", &[("state", "busy")], 0.0);
     }
 
-    /// The three logins reuse the newest of the reader account's pooled connections. The typing errors come at once, so
-    /// they also need those that have been idle for longer.
+    /// The three logins reuse the newest of the service account's pooled connections. The mistyped passwords arrive at
+    /// the same time, so they also need the connections that have been idle for longer.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn typing_errors_after_some_logins_take_two_round_trips() {
+    fn typos_after_some_logins_take_two_round_trips() {
         let slapd = slapd();
         let accounts = ["a", "b", "c"].map(|user| slapd.add_user(user, "right"));
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
@@ -160,7 +160,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn no_pause_adds_a_round_trip_to_a_login_that_reads_its_account() {
+    fn an_idle_period_adds_no_round_trip_to_a_login_that_reads_its_account() {
         let slapd = slapd();
         let [usual, mistyping, new] = ["usual", "mistyping", "new"].map(|user| slapd.add_user(user, "right"));
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
@@ -184,7 +184,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_read_on_a_connection_that_a_firewall_has_forgotten_is_repeated_and_its_bind_is_sent_once() {
+    fn a_read_on_a_connection_dropped_by_a_firewall_is_repeated_and_its_bind_is_sent_once() {
         for (forgotten, reuses_connections) in
             [(Forgotten::Dropped, true), (Forgotten::Reset, true), (Forgotten::Dropped, false)]
         {
@@ -313,7 +313,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn guesses_that_are_answered_before_their_count_lock_nobody() {
+    fn guesses_that_are_answered_before_they_are_counted_lock_no_account() {
         let slapd = slapd();
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let reading = with_soft_lockout(Configuration::in_front_of(&network.endpoint()));
@@ -355,7 +355,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_connection_that_a_firewall_has_forgotten_costs_no_login() {
+    fn a_connection_that_a_firewall_has_dropped_does_not_fail_a_login() {
         let slapd = slapd();
         let dn = slapd.add_user("forgotten", "right");
         let firewall = Forwarder::start(slapd.endpoint().socket_address());

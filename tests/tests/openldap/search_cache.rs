@@ -21,7 +21,7 @@ pub(crate) fn caching(slapd: &Slapd, fields: &str) -> Proxy {
 }
 
 #[test]
-fn nobody_sees_what_another_one_was_allowed_to_read() {
+fn no_client_gets_a_cached_answer_that_was_read_with_another_identity() {
     let access = ["to attrs=mobile by self read by * none", "to * by * read"].map(str::to_owned).to_vec();
     let slapd = Slapd::start(&Settings { access, ..Settings::default() });
     let proxy = caching(&slapd, EVERYTHING);
@@ -41,7 +41,7 @@ fn nobody_sees_what_another_one_was_allowed_to_read() {
 }
 
 #[test]
-fn sasl_sessions_and_users_who_must_change_their_password_are_not_served() {
+fn sasl_sessions_and_users_who_must_change_their_password_are_not_served_from_the_cache() {
     let slapd = Slapd::shared();
     let (group, proxy) = (Group::add(slapd, "cache-restricted"), caching(slapd, &rules("")));
     let mut earlier = group.client(&proxy.endpoint());
@@ -74,7 +74,7 @@ fn a_hidden_root_dse_does_not_hide_who_must_change_the_password() {
 }
 
 #[test]
-fn a_failover_keeps_answers_but_not_beyond_their_time() {
+fn a_failover_keeps_cached_answers_but_not_beyond_their_ttl() {
     const TTL: Duration = Duration::from_secs(3);
     let mut first = Slapd::start(&Settings::default());
     let second = Slapd::shared();
@@ -100,7 +100,7 @@ fn a_failover_keeps_answers_but_not_beyond_their_time() {
     proxy.wait_for_metric("bindproxy_search_cache_removals_total", &[("rule", "groups"), ("reason", "expired")], 1.0);
 }
 
-/// slapd answers the write at once, and carries it out at the end.
+/// In a transaction, slapd answers the write immediately, and carries it out at the commit.
 #[test]
 fn the_commit_of_a_transaction_invalidates_cached_answers() {
     let slapd = Slapd::start(&Settings::default());
@@ -115,7 +115,7 @@ fn the_commit_of_a_transaction_invalidates_cached_answers() {
 }
 
 #[test]
-fn a_write_under_a_security_layer_is_seen_unless_such_clients_are_said_to_only_read() {
+fn a_write_under_a_security_layer_is_seen_unless_such_clients_are_configured_as_read_only() {
     let slapd = Slapd::shared();
     for (name, setting, members) in [("cache-sealed", "", 2), ("cache-reading", "sealedClients: OnlyRead,", 1)] {
         let (group, proxy) = (Group::add(slapd, name), caching(slapd, &format!("{setting} {}", rules(""))));
@@ -129,7 +129,7 @@ fn a_write_under_a_security_layer_is_seen_unless_such_clients_are_said_to_only_r
 }
 
 #[test]
-fn only_what_a_rule_takes_is_kept_and_explain_says_which() {
+fn only_searches_that_match_a_rule_are_cached_and_explain_says_which() {
     let slapd = Slapd::shared();
     let group = Group::add(slapd, "cache-rules");
     let without = Configuration::in_front_of(&slapd.endpoint());
@@ -164,9 +164,9 @@ fn only_what_a_rule_takes_is_kept_and_explain_says_which() {
     assert_eq!(cost_of_two(&mut reader), 2);
 }
 
-/// Otherwise any client could decide what all others of its identity are told.
+/// Otherwise, any client could control the answers that all other clients with the same identity get.
 #[test]
-fn two_searches_with_one_message_id_leave_no_false_answer() {
+fn two_searches_with_one_message_id_do_not_poison_the_cache() {
     let slapd = Slapd::shared();
     let proxy = caching(slapd, &rules(""));
     let other = request::message(7, &request::search(SUFFIX, Scope::Base, &request::present("dc"), &[], 0));
@@ -182,7 +182,7 @@ fn two_searches_with_one_message_id_leave_no_false_answer() {
 }
 
 #[test]
-fn a_login_that_was_not_asked_about_its_password_is_not_served_after_a_reload() {
+fn a_login_without_the_password_policy_control_gets_no_cached_answer_after_a_reload() {
     let slapd = Slapd::shared();
     let (group, plain) = (Group::add(slapd, "cache-unchecked"), Configuration::in_front_of(&slapd.endpoint()));
     let proxy = plain.clone().section("cache", "requestPasswordPolicy: Never").start();

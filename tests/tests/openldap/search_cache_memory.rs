@@ -15,7 +15,7 @@ use bindproxy_tests::{process, wait};
 
 use crate::search_cache::{EVERYTHING, caching};
 
-/// Nothing follows the hashes that could overwrite them, and all connections stay open.
+/// No later traffic could overwrite the hashes in memory, and all connections stay open.
 #[test]
 fn no_password_and_no_hash_stays_in_memory() {
     const HASH: &str = "{SSHA}a-hash-that-must-not-stay";
@@ -78,7 +78,7 @@ mod slow {
     /// `BINDPROXY_TESTS_FILTERS=1000000` is the full size, with 64 MB.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_spray_of_filters_neither_exceeds_the_memory_nor_displaces_a_lookup_in_use() {
+    fn a_flood_of_filters_neither_exceeds_the_memory_limit_nor_evicts_a_lookup_in_use() {
         const AT_ONCE: u32 = 50;
         let filters = std::env::var("BINDPROXY_TESTS_FILTERS").map_or(30_000, |number| number.parse::<u32>().unwrap());
         let max_bytes = u64::from(filters) * 64;

@@ -1,5 +1,6 @@
-//! A gateway for a second factor stands between the proxy and slapd. No such product can run here, so it is imitated
-//! with the defaults of Duo: the first bind of a connection is free, the second asks the phone, a third ends it.
+//! An MFA gateway stands between the proxy and slapd. No such product can run here, so it is imitated with the defaults
+//! of Duo: the first bind of a connection is exempt, the second prompts the user's phone, and a third closes the
+//! connection.
 
 use std::io::Write as _;
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -67,7 +68,8 @@ fn serve(mut client: TcpStream, server: SocketAddr, asked: &Mutex<Vec<String>>) 
     let _ = (client.shutdown(Shutdown::Both), server.shutdown(Shutdown::Both));
 }
 
-/// All applications log in and search before the first person does, so that connections are there to be mixed up.
+/// All applications log in and search before the first person does, so that there are pooled connections that the proxy
+/// could mix up.
 fn log_in(front: &Endpoint, service: &str, people: &[String]) -> Vec<u32> {
     let search = |person: &String| {
         let mut connection = front.connect();
@@ -95,7 +97,8 @@ fn every_person_is_asked_for_the_second_factor_as_without_the_proxy() {
     }
 }
 
-/// A client's later bind on a connection that has carried none would be exempt.
+/// If a client's later bind went to a connection that has carried no bind yet, it would be exempt from the second
+/// factor.
 #[test]
 fn with_reused_connections_no_later_bind_is_the_first_of_its_connection() {
     let slapd = Slapd::shared();
@@ -120,7 +123,7 @@ fn with_reused_connections_no_later_bind_is_the_first_of_its_connection() {
 }
 
 #[test]
-fn a_refusal_from_the_cache_makes_no_later_bind_the_first_and_ends_the_login() {
+fn a_cached_rejection_ends_the_login_and_does_not_exempt_a_later_bind_from_mfa() {
     let slapd = Slapd::shared();
     let gateway = Gateway::before(slapd);
     let proxy = gateway.proxy(|configuration| configuration);
@@ -136,7 +139,7 @@ fn a_refusal_from_the_cache_makes_no_later_bind_the_first_and_ends_the_login() {
 }
 
 #[test]
-fn a_client_gets_no_second_connection() {
+fn a_client_gets_no_new_upstream_connection_after_the_gateway_closes_its_first() {
     let slapd = Slapd::shared();
     let gateway = Gateway::before(slapd);
     let proxy = gateway.proxy(|configuration| configuration);
@@ -147,7 +150,7 @@ fn a_client_gets_no_second_connection() {
 }
 
 #[test]
-fn after_an_ldapv2_or_a_failed_sasl_bind_a_client_searches_anonymously_as_it_does_directly() {
+fn after_an_ldapv2_or_failed_sasl_bind_a_client_searches_anonymously_as_without_the_proxy() {
     let slapd = Slapd::start(&Settings { allows_version_2: true, ..Settings::default() });
     let dn = slapd.add_user("alice", "right");
     let proxy =
@@ -158,7 +161,7 @@ fn after_an_ldapv2_or_a_failed_sasl_bind_a_client_searches_anonymously_as_it_doe
         vec![request::bind_version(2, &dn, "wrong")],
         vec![request::bind_sasl("UNKNOWN", None)],
         vec![request::bind_version(2, &dn, "right"), request::bind("", "")],
-        // The cache answers the second bind, so the directory still has her login.
+        // The cache answers the second bind, so the directory still has the user's login.
         vec![request::bind_version(2, &dn, "right"), request::bind_version(2, &dn, "wrong")],
     ];
     for (number, binds) in stories.iter().enumerate() {

@@ -1,4 +1,5 @@
-//! Edits of the server list interrupt no work, wait for no valid server, and do not lock the service account.
+//! Edits of the server list do not interrupt running operations, do not delay a switch to a valid server, and do not
+//! lock the service account.
 
 use bindproxy::codec::code::SUCCESS;
 use bindproxy_tests::cluster::Cluster;
@@ -107,7 +108,7 @@ fn a_server_without_anonymous_access_takes_over_even_during_an_outage() {
 }
 
 #[test]
-fn a_waiting_change_costs_the_cluster_one_failure_of_the_service_account() {
+fn a_pending_change_costs_the_cluster_one_failure_of_the_service_account() {
     let files = saved("old password");
     let old = with_reader(&Settings::default(), "old password");
     let new = with_reader(&closed(), "new password");
@@ -170,7 +171,7 @@ fn replacing_an_address_with_its_hostname_disconnects_no_client() {
 }
 
 #[test]
-fn health_checks_do_not_spend_the_service_accounts_attempt_at_an_empty_server_of_unknown_kind() {
+fn health_checks_do_not_use_up_the_service_accounts_attempt_at_an_unknown_empty_server() {
     let global = "access to * by users read by * auth";
     let mut slapd = Slapd::start(&Settings { is_empty: true, global, ..closed() });
     let (proxy, files) = (listing(&[&slapd]).start(), saved("right"));

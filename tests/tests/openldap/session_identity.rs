@@ -9,8 +9,8 @@ use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-/// RFC 4511 section 4.2.1: a failed bind leaves the connection anonymous. Behind a proxy that
-/// answers from memory the upstream connection would still be somebody.
+/// RFC 4511 section 4.2.1: a failed bind leaves the connection anonymous. If the proxy simply answered from its cache,
+/// the upstream connection would keep its previous identity.
 #[test]
 fn a_locally_answered_failure_makes_the_connection_anonymous() {
     let slapd = Slapd::shared();
@@ -28,7 +28,7 @@ fn a_locally_answered_failure_makes_the_connection_anonymous() {
     }
 }
 
-/// A session never inherits what another one was on the same pooled upstream connection.
+/// A session never inherits the identity of an earlier session on the same pooled upstream connection.
 #[test]
 fn a_new_session_is_anonymous_on_a_reused_upstream_connection() {
     let slapd = Slapd::shared();
@@ -46,7 +46,7 @@ fn a_new_session_is_anonymous_on_a_reused_upstream_connection() {
 
 /// A login is the first request on its connection, which may then still have the identity of the proxy's certificate.
 #[test]
-fn after_a_failed_login_with_the_proxys_certificate_an_anonymous_bind_precedes_the_next_client() {
+fn with_a_proxy_certificate_an_anonymous_bind_follows_a_failed_login_before_reuse() {
     let slapd = Slapd::start(&Settings { demands_certificates: true, ..Settings::default() });
     let dn = slapd.add_user("mistypes", "right");
     let upstream = Endpoint { identity: Some(slapd.authority().client("proxy", "bindproxy")), ..slapd.ldaps() };
@@ -82,8 +82,8 @@ fn an_anonymous_bind_ends_an_identity() {
     assert_eq!(connection.who_am_i(), "");
 }
 
-/// Requests that were sent behind a bind without waiting for it run as whoever that bind makes of
-/// the connection, also when the bind is answered from the cache.
+/// Requests that are pipelined behind a bind run with the identity that results from that bind, even if the bind is
+/// answered from the cache.
 #[test]
 fn requests_pipelined_after_a_bind_wait_for_its_answer() {
     let slapd = Slapd::shared();
@@ -148,8 +148,8 @@ fn operations_outstanding_before_a_bind_are_answered() {
     }
 }
 
-/// OpenLDAP 2.5 refuses an expired password with 49 and goes on as its owner. Nobody gets that
-/// identity through the proxy: neither the client that was refused nor the next one.
+/// OpenLDAP 2.5 rejects an expired password with 49, but leaves the connection authenticated as that user. Through the
+/// proxy, neither the rejected client nor the next one gets that identity.
 #[test]
 fn a_refused_expired_password_gives_no_identity() {
     let slapd = Slapd::shared();
@@ -200,10 +200,10 @@ fn start_tls_ends_a_login() {
     }
 }
 
-/// slapd answers an abandon between two SASL steps, which has no answer, with message ID 0. That ends neither the
-/// connection nor the exchange.
+/// An abandon normally has no answer, but between two SASL steps slapd answers it with message ID 0. That ends neither
+/// the connection nor the exchange.
 #[test]
-fn an_abandon_inside_a_sasl_exchange_ends_nothing() {
+fn an_abandon_inside_a_sasl_exchange_ends_neither_the_exchange_nor_the_connection() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     slapd.add_user("abandons", "right");

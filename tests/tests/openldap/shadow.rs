@@ -19,7 +19,7 @@ fn patient_directory() -> Slapd {
     slapd
 }
 
-/// What `report` says, after a look at its text.
+/// Checks the text output of `report`, and returns its data.
 fn report(proxy: &Proxy) -> Value {
     let shown = |form| {
         process::run(Command::new(binary()).args(["report", "--days", "1", "--admin", &proxy.admin_url(), "-o", form]))
@@ -49,7 +49,7 @@ fn an_old_password_reaches_the_directory_each_time() {
         json!({"listeners": ["plain", "secure", "local"], "failed": 20, "avoidable": 19, "rightPasswords": 0});
     assert_eq!(said, expected, "the lockouts are unknown");
 
-    // Nobody tells the proxy that this is the right password now.
+    // The proxy is not told that this password is now correct.
     slapd.modify(&dn, &[(Change::Replace, "userPassword", &[b"old"])]);
     assert_eq!(login(&front, &dn, "old"), 0);
     assert_eq!(counted(&proxy, "refuse", "success"), 1.0);
@@ -93,7 +93,7 @@ fn prevented_lockouts_are_counted() {
     assert_eq!(proxy.metric("bindproxy_lockouts_prevented_total", &[]), 1.0);
 }
 
-/// The clients of one listener try it, while those of the other are protected.
+/// The clients of one listener are in shadow mode, while those of the other are protected.
 #[test]
 fn a_listener_has_a_mode_of_its_own() {
     let slapd = patient_directory();

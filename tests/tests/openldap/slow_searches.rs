@@ -1,4 +1,4 @@
-//! The help desk asks about somebody while the directory is slow to search for people, or gives up.
+//! The help desk asks about a user while the directory's search for people is slow, or times out.
 
 use std::io;
 use std::sync::Arc;
@@ -18,9 +18,9 @@ use crate::stopped_source_reports::directory;
 
 const TIME_LIMIT_EXCEEDED: [u8; 9] = [0x65, 7, 10, 1, 3, 4, 0, 4, 0];
 
-/// What becomes of the searches whose filter has the word `Moreau`.
+/// How the directory handles searches whose filter has the word `Moreau`.
 enum Search {
-    /// It takes longer than a login may.
+    /// The search takes longer than a login may.
     Slow,
     Cut,
 }
@@ -52,7 +52,7 @@ fn a_slow_search_finds_the_person() {
 }
 
 #[test]
-fn a_search_that_runs_out_of_time_does_not_prove_that_nobody_has_the_name() {
+fn a_search_that_times_out_is_not_reported_as_an_unknown_name() {
     let slapd = directory("1800");
     let front = Front::before(slapd.endpoint(), Arc::new(Search::Cut));
     let proxy = start(&front);
@@ -64,7 +64,7 @@ fn a_search_that_runs_out_of_time_does_not_prove_that_nobody_has_the_name() {
 
 /// Only `objectClass` and whole values of `uid` are indexed, so slapd finds a login, but no part of one and no lock.
 #[test]
-fn a_limit_on_unindexed_searches_is_reported_with_the_remedy_for_openldap() {
+fn a_limit_on_unindexed_searches_is_reported_with_the_fix_for_openldap() {
     let global = "sizelimit size.unchecked=10";
     let slapd = Slapd::start(&Settings { global, ..Settings::default() });
     slapd.add_user("amoreau", "right");

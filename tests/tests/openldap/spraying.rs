@@ -1,4 +1,4 @@
-//! One password that is tried for many names, and what only looks like that.
+//! One password that is tried for many names, and cases that only look like such a spray.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -47,7 +47,7 @@ fn command(proxy: &Proxy, arguments: &[&str]) -> String {
 }
 
 #[test]
-fn a_thousand_old_passwords_from_one_address_are_no_spray() {
+fn a_thousand_old_passwords_from_one_address_are_not_a_spray() {
     let slapd = Slapd::start(&Settings::default());
     let proxy = with(&slapd, "mode: Refuse").start();
     let mut client = proxy.endpoint().connect();
@@ -56,7 +56,7 @@ fn a_thousand_old_passwords_from_one_address_are_no_spray() {
 }
 
 #[test]
-fn the_former_password_of_a_whole_class_is_no_spray() {
+fn the_shared_former_password_of_a_whole_class_of_users_is_not_a_spray() {
     let site = Site::start(Settings::default());
     let slapd = &site.slapd;
     let set = |password: &str| {
@@ -76,7 +76,7 @@ fn the_former_password_of_a_whole_class_is_no_spray() {
 }
 
 #[test]
-fn faults_and_locked_accounts_do_not_count() {
+fn faults_and_locked_accounts_do_not_count_toward_a_spray() {
     let mut site = Site::start(Settings::default());
     let proxy = with(&site.slapd, "mode: Refuse").section("directory", "").start();
     proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
@@ -92,7 +92,7 @@ fn faults_and_locked_accounts_do_not_count() {
 }
 
 #[test]
-fn a_flush_lets_a_newcomer_in_and_the_account_is_named() {
+fn a_flush_lets_a_first_login_use_a_sprayed_password_and_the_account_is_reported() {
     let Site { slapd } = Site::start(Settings::default());
     let files = Scratch::new("spraying");
     let audit = format!("format: ECS, output: {{file: {}}}", files.join("audit").display());
@@ -132,7 +132,7 @@ fn a_flush_lets_a_newcomer_in_and_the_account_is_named() {
 }
 
 #[test]
-fn a_new_mode_keeps_the_counts_and_a_flush_of_all_or_no_section_wipes_them() {
+fn a_mode_change_keeps_the_counts_and_a_flush_of_all_or_disabling_spraying_clears_them() {
     let Site { slapd } = Site::start(Settings::default());
     let proxy = with(&slapd, "").start();
     let forwarded = |accounts: Range<usize>| {
@@ -152,7 +152,7 @@ fn a_new_mode_keeps_the_counts_and_a_flush_of_all_or_no_section_wipes_them() {
 }
 
 #[test]
-fn a_listener_in_shadow_mode_counts_and_refuses_nothing() {
+fn a_listener_in_shadow_mode_counts_sprays_but_rejects_nothing() {
     let Site { slapd } = Site::start(Settings::default());
     let address = ports::free_address();
     let listener = format!("name: trial, address: \"{address}\", cacheMode: Shadow");
@@ -167,7 +167,7 @@ fn a_listener_in_shadow_mode_counts_and_refuses_nothing() {
 
 /// The key of the hash is not known here, so the proof is that the file gains nothing.
 #[test]
-fn the_state_file_is_as_long_as_without_spraying() {
+fn spraying_detection_adds_nothing_to_the_state_file() {
     let Site { slapd } = Site::start(Settings::default());
     let files = Scratch::new("spraying");
     let key = files.write("key", new_hash_key());
@@ -192,7 +192,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn refusing_keeps_a_spray_from_the_accounts_without_a_login_and_lets_the_owners_in() {
+    fn refuse_mode_shields_accounts_without_a_login_from_a_spray_and_lets_users_log_in() {
         let site = Site::start(Settings::default());
         let proxy = with_soft_lockout(with(&site.slapd, "mode: Refuse"));
         site.work(through(&[proxy.endpoint()]));
@@ -203,7 +203,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn reporting_changes_no_bind_and_names_every_account_that_was_entered() {
+    fn report_mode_changes_no_bind_and_names_every_compromised_account() {
         let run = |reports: bool| {
             let site = Site::start(Settings::default());
             let plain = Configuration::in_front_of(&site.slapd.endpoint());
@@ -228,7 +228,7 @@ mod slow {
     /// `BINDPROXY_TESTS_PASSWORDS=1000000` is the full size. The default is more than the proxy counts at a time.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn random_passwords_do_not_make_the_proxy_forget_a_sprayed_one() {
+    fn random_passwords_do_not_evict_a_sprayed_password() {
         let passwords = std::env::var("BINDPROXY_TESTS_PASSWORDS").map_or(18_000, |number| number.parse().unwrap());
         let site = Site::start(Settings::default());
         let proxy = with(&site.slapd, "mode: Refuse").section("cache", "maxEntries: 1000").start();

@@ -54,8 +54,8 @@ fn passwords_that_differ_in_one_byte_are_different() {
     assert_eq!(login(&proxy.endpoint(), &dn, "Right"), 0);
 }
 
-/// The device goes on hammering after the directory locked the account for other reasons, and after
-/// an unlock: its password stays wrong, and is still not asked again.
+/// The device keeps trying after the directory locked the account for other reasons, and after an unlock. Its password
+/// stays known-bad, and is not forwarded again.
 #[test]
 fn the_cache_outlives_lock_and_unlock_at_the_server() {
     let (slapd, proxy) = setting();
@@ -74,7 +74,7 @@ fn the_cache_outlives_lock_and_unlock_at_the_server() {
 }
 
 #[test]
-fn what_the_proxy_prevented_is_counted() {
+fn prevented_failures_are_counted() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("counted", "right");

@@ -19,7 +19,7 @@ fn key(first: u8) -> Vec<u8> {
 }
 
 #[test]
-fn ten_restarts_beside_a_stale_device_cost_one_failure() {
+fn ten_restarts_while_a_device_sends_a_stale_password_cost_one_failure() {
     let slapd = Slapd::shared();
     let site = Site::new(slapd);
     let dn = slapd.add_user("kept-over-restarts", "right");
@@ -28,7 +28,7 @@ fn ten_restarts_beside_a_stale_device_cost_one_failure() {
         for _ in 0..3 {
             assert_eq!(login(&proxy.endpoint(), &dn, "stale"), 49);
         }
-        // The first process has written the failure at its stop, so later ones may be killed.
+        // The first process has written the failure at its shutdown, so later ones may be killed.
         let signal = if restart % 3 == 2 { Signal::KILL } else { Signal::TERM };
         proxy.process().signal(signal);
         proxy.wait(PATIENCE);
@@ -60,7 +60,8 @@ impl Site {
         Configuration::in_front_of(&slapd.endpoint()).section("cache", &fields)
     }
 
-    /// Starts the proxy, sends an old password, and stops it. Returns the reasons for the files that it has not read.
+    /// Starts the proxy, sends an old password, and stops the proxy. Returns the reasons for the files that it has not
+    /// read.
     fn run(&self, dn: &str) -> Vec<String> {
         let mut proxy = self.configuration.start();
         assert_eq!(login(&proxy.endpoint(), dn, "stale"), 49);
@@ -170,7 +171,7 @@ fn a_file_that_cannot_be_set_aside_is_read_rarely_and_written_after_it_is_moved_
 }
 
 #[test]
-fn a_file_that_a_reload_names_is_read_before_it_is_written() {
+fn a_state_file_configured_by_a_reload_is_read_before_it_is_written() {
     let slapd = Slapd::shared();
     let (site, dn) = (Site::new(slapd), slapd.add_user("state-by-reload", "right"));
     site.run(&dn);
@@ -198,7 +199,7 @@ fn a_folder_as_the_state_file_is_refused_and_left_in_place() {
 }
 
 #[test]
-fn a_stop_that_cannot_write_fails_and_leaves_the_previous_file() {
+fn a_shutdown_that_cannot_write_fails_and_leaves_the_previous_file() {
     let slapd = Slapd::shared();
     let (site, dn) = (Site::new(slapd), slapd.add_user("full-disk", "right"));
     site.run(&dn);
@@ -219,17 +220,18 @@ mod slow {
 
     use super::*;
 
-    /// Needs root, whom only a read-only mount keeps from writing.
+    /// Needs root, because only a read-only mount keeps root from writing.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_folder_that_cannot_be_written_is_told_before_the_first_write() {
+    fn a_folder_that_cannot_be_written_is_reported_before_the_first_write() {
         let site = Site::new(Slapd::shared());
         let folder = site.files.path().display();
         let mount = format!("mount --bind -o ro {folder} {folder}");
         let script =
             format!("#!/bin/sh\nexec unshare -m sh -c '{mount} && exec \"$0\" \"$@\"' {:?} \"$@\"\n", binary());
         let program = site.files.join("on-read-only-disk");
-        // Another process writes the program: one that a thread of this test forks meanwhile would keep it busy.
+        // Let another process write the program. If this test did, a child that another thread forks meanwhile would
+        // keep the file busy.
         process::run(Command::new("install").arg(site.files.write("script", script)).arg(&program));
         let proxy = site.configuration.clone().program(&program).start();
         let status = process::run(Command::new(binary()).args(["status", "--admin", &proxy.admin_url()]));
@@ -242,7 +244,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
-    fn each_release_and_this_build_read_each_other() {
+    fn each_release_and_this_build_read_each_others_state_files() {
         let slapd = Slapd::shared();
         for release in releases::all() {
             let (site, mut names) = (Site::new(slapd), Vec::new());

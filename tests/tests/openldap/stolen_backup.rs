@@ -153,7 +153,7 @@ fn a_restart_keeps_everything_and_reboots_keep_old_passwords_and_blocks() {
 }
 
 #[test]
-fn the_copy_in_memory_belongs_to_one_state_file() {
+fn the_copy_in_memory_is_ignored_if_its_state_file_was_deleted_or_replaced() {
     let host = Host::start();
     stop(host.proxy());
     let backup = std::fs::read(host.state_file()).unwrap();

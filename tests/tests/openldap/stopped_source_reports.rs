@@ -1,4 +1,4 @@
-//! What the help desk and the security team are told about a source that was stopped after too many guesses. The oracle
+//! What the help desk and the security team are told about a source that was blocked after too many guesses. The oracle
 //! is a bind with the right password.
 
 use std::net::Ipv4Addr;
@@ -53,7 +53,7 @@ pub(crate) fn guess(proxy: &Proxy, source: Ipv4Addr, numbers: Range<u32>) {
     numbers.for_each(|number| assert_eq!(bind(proxy, source, &format!("guess {number}")), 49));
 }
 
-/// Sends two guesses from each of 30 addresses, so that none is stopped by itself.
+/// Sends two guesses from each of 30 addresses, so that no address is blocked for its own guesses.
 fn guess_from_everywhere(proxy: &Proxy) {
     for host in 1..=30 {
         let first = 1_000 + 2 * u32::from(host);
@@ -68,7 +68,7 @@ pub(crate) fn explain(proxy: &Proxy) -> Value {
 }
 
 #[test]
-fn explain_names_the_stopped_application_and_each_of_its_statements_holds() {
+fn explain_names_the_blocked_application_and_each_of_its_statements_is_true() {
     let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, ""));
     guess(&proxy, MAIL, 0..25);
@@ -113,7 +113,7 @@ fn explain_names_the_stopped_application_and_each_of_its_statements_holds() {
 }
 
 #[test]
-fn explain_says_when_all_applications_are_stopped_and_when_a_new_password_has_ended_that() {
+fn explain_says_when_all_applications_are_blocked_and_when_a_new_password_has_ended_that() {
     let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, ""));
     guess_from_everywhere(&proxy);
@@ -136,7 +136,7 @@ fn explain_says_when_all_applications_are_stopped_and_when_a_new_password_has_en
 }
 
 #[test]
-fn a_member_that_has_seen_no_guess_tells_the_stop_and_the_cluster_writes_one_event() {
+fn a_member_that_has_seen_no_guess_reports_the_block_and_the_cluster_writes_one_event() {
     let slapd = directory("1800");
     let files = Scratch::new("stopped");
     let audit = format!("format: ECS, output: {{file: {}}}", files.join("audit").display());
@@ -147,7 +147,7 @@ fn a_member_that_has_seen_no_guess_tells_the_stop_and_the_cluster_writes_one_eve
     guess(first, MAIL, 0..100);
     let stop = wait::until("the gossip", PATIENCE, || Some(explain(second)["stop"].take()).filter(Value::is_object));
     assert_eq!(stop["sources"][0]["source"], json!("127.20.4.17"));
-    // A flush waits until the other member has all earlier facts, so that it knows that the stop was reported.
+    // A flush waits until the other member has all earlier facts, so that it knows that the block was reported.
     run(first, &["flush", "nobody"]);
     assert_eq!([MAIL, WIKI].map(|source| bind(second, source, RIGHT)), [49, 0]);
 
@@ -160,7 +160,7 @@ fn a_member_that_has_seen_no_guess_tells_the_stop_and_the_cluster_writes_one_eve
     );
 }
 
-/// Ends the proxies, and returns their events whose field `action` names a stop.
+/// Ends the proxies, and returns their events whose field `action` names a block.
 fn events_of_stops(proxies: &mut [Proxy], files: &Scratch, action: &str) -> Vec<Value> {
     proxies.iter().for_each(Proxy::terminate);
     proxies.iter_mut().for_each(|proxy| assert!(proxy.wait(PATIENCE).success()));
@@ -173,7 +173,7 @@ fn events(files: &Scratch) -> Vec<Value> {
 }
 
 #[test]
-fn a_stop_of_one_source_and_one_of_all_make_an_event_each_and_the_access_log_has_their_binds() {
+fn blocking_one_source_and_blocking_all_each_cause_an_event_and_their_binds_are_logged() {
     let slapd = directory("1800");
     let files = Scratch::new("stopped");
     let audit = format!("format: OCSF, operations: [Logins], output: {{file: {}}}", files.join("audit").display());
@@ -195,7 +195,7 @@ fn a_stop_of_one_source_and_one_of_all_make_an_event_each_and_the_access_log_has
 }
 
 #[test]
-fn the_status_page_names_the_stopped_application() {
+fn the_status_page_names_the_blocked_application() {
     let slapd = directory("1800");
     let address = ports::free_address();
     let proxy = start(&protecting(&slapd, "").section("statusPage", &format!("address: \"{address}\"")));

@@ -18,8 +18,8 @@ const MANY_ENTRIES: usize = 10_000;
 const HUGE_OCTETS: usize = 700 << 10;
 const SYNC: &str = "1.3.6.1.4.1.4203.1.9.1.1";
 
-/// A directory of its own, and the right to be the only one who changes it: what one test writes
-/// must not come between the two halves of another's comparison.
+/// Returns a dedicated directory, and a lock for exclusive use of it, so that one test's writes cannot come between the
+/// two halves of another test's comparison.
 fn slapd() -> (&'static Slapd, MutexGuard<'static, ()>) {
     static SLAPD: OnceLock<Slapd> = OnceLock::new();
     static ALONE: Mutex<()> = Mutex::new(());
@@ -287,7 +287,7 @@ fn abandon_and_unbind_pass_through() {
                 connection.send(&request::message(abandon, &request::abandon(id)));
                 let who = connection.next_id();
                 connection.send(&request::message(who, &request::extended(request::WHO_AM_I, None)));
-                // How much of the search came before the abandon is a matter of time.
+                // How much of the search arrives before the abandon depends on timing.
                 loop {
                     let frame = connection.frame();
                     if frame.message_id() == who {
@@ -336,7 +336,7 @@ fn abandon_and_unbind_pass_through() {
     compare(&slapd.endpoint(), &proxy.endpoint(), &scenes);
 }
 
-/// A search that lasts as long as the client wants: what changes at the directory arrives.
+/// A persistent search stays open as long as the client wants, and delivers the directory's changes.
 #[test]
 fn a_persistent_search_delivers_later_changes() {
     let (slapd, _alone) = slapd();

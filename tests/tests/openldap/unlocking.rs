@@ -1,4 +1,4 @@
-//! Lockouts and resets that one read of one server does not explain.
+//! Lockouts and resets that a single read at a single server cannot explain.
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
 use bindproxy_tests::free_ipa::time_after;

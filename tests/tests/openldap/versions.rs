@@ -14,7 +14,7 @@ fn login(front: &Endpoint, version: i32, dn: &str, password: &str) -> u32 {
     front.connect().ask(&request::bind_version(version, dn, password)).code()
 }
 
-/// How often each version was answered each code when both presented the password at the same moment.
+/// Sends the password with both LDAP versions at the same moment, and returns the result codes for each version.
 fn together(front: &Endpoint, dn: &str, password: &str) -> [Vec<u32>; 2] {
     let barrier = Barrier::new(2);
     let client = |version| {
@@ -47,7 +47,7 @@ fn concurrent_binds_get_the_answer_for_their_own_ldap_version() {
 }
 
 #[test]
-fn a_remembered_failure_answers_its_own_version_only() {
+fn a_cached_failure_answers_only_binds_of_the_same_ldap_version() {
     let slapd = Slapd::shared();
     let front = Configuration::in_front_of(&slapd.endpoint()).start();
     let front = front.endpoint();
@@ -56,8 +56,8 @@ fn a_remembered_failure_answers_its_own_version_only() {
     assert_eq!(slapd.failures(&dn), 1);
 }
 
-/// The same right password in both versions is one right password: neither client makes the proxy
-/// forget what is known to be wrong.
+/// A correct password counts as the same password in both versions, so neither client makes the proxy clear its
+/// known-bad passwords.
 #[test]
 fn a_stale_password_costs_one_failure_for_each_allowed_version() {
     let slapd = Slapd::start(&Settings { allows_version_2: true, ..Settings::default() });

@@ -34,7 +34,8 @@ impl ApacheDs {
         let text = replaced(&text, "systemport: 10636", &format!("systemport: {}", ports::free()));
         let text = replaced(&text, "systemport: 10389", &format!("systemport: {}", address.port()));
         let text = replaced(&text, "pwdMaxFailure: 5", &format!("pwdMaxFailure: {MAX_FAILURES}"));
-        // By default it forgets a failure after 30 s, which a busy machine may need before the counter is read.
+        // By default, ApacheDS expires a failure after 30 s, and a busy machine may take that long to read the failure
+        // count.
         let text = replaced(&text, "pwdFailureCountInterval: 30", "pwdFailureCountInterval: 600");
         std::fs::create_dir(scratch.join("conf")).expect("create the folder of the configuration");
         scratch.write("conf/config.ldif", text);

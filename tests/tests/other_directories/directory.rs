@@ -1,4 +1,4 @@
-//! What the stories need of a server, and what the three have in common.
+//! What the story tests need from a server, and what the three servers have in common.
 
 use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::request;
@@ -18,7 +18,7 @@ pub const TYPISTS: [&str; 2] = ["bob-direct", "bob"];
 
 /// A running server that has all [`users`].
 pub trait Directory: Sync {
-    /// Whether it is known to fail some right logins without any proxy.
+    /// Whether this server is known to fail some correct logins even without a proxy.
     const FAILS_BY_ITSELF: bool = false;
 
     fn endpoint(&self) -> Endpoint;

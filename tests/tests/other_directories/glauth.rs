@@ -1,7 +1,7 @@
 //! GLAuth with its accounts in the configuration file.
 //!
-//! It has no lockout of accounts, but blocks the address from which binds have failed. So each test has a server of its
-//! own, and the direct path comes from another address than the proxy.
+//! GLAuth does not lock accounts, but blocks the address from which binds have failed. So each test has its own server,
+//! and direct clients use a different address than the proxy.
 
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
@@ -23,8 +23,8 @@ const PASSWORD_HASH: &str = "9dca666eb54730714630d1519264a7bf1eeaad00b8f2edc90d3
 
 crate::stories::tests_at!(&Glauth::start());
 
-/// Against RFC 4511, a connection to GLAuth keeps its login when a later bind fails. On a pooled connection, that is
-/// the login of another client.
+/// Contrary to RFC 4511, a connection to GLAuth keeps its login when a later bind fails. On a pooled connection, that
+/// is the login of another client.
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
 fn a_failed_bind_does_not_inherit_the_login_of_an_earlier_client() {
@@ -40,7 +40,7 @@ fn a_failed_bind_does_not_inherit_the_login_of_an_earlier_client() {
     assert_eq!(search(&mut direct), 0, "directly, the first login still holds");
 
     let proxy = Configuration::in_front_of(&glauth.endpoint).start();
-    // Not every client meets the connection of the one before.
+    // Repeat, because not every client gets the connection of the previous one.
     for round in 0..20 {
         assert_eq!(proxy.endpoint().connect().bind(&glauth.dn(STAFF[0]), PASSWORD), 0);
         let mut stranger = proxy.endpoint().connect();
@@ -97,7 +97,7 @@ gidnumber = 5000
         );
         let endpoint = Endpoint::tcp(address);
         process.wait_until("listening", START_LIMIT, || endpoint.try_connect().is_ok());
-        // Its table of addresses has no lock, so a new address among parallel binds can crash it.
+        // GLAuth's table of addresses has no mutex, so a new address among parallel binds can crash it.
         for source in [Ipv4Addr::LOCALHOST, DIRECT_SOURCE] {
             assert_eq!(endpoint.connect_from(source).bind("", ""), 0);
         }

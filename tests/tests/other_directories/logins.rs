@@ -17,7 +17,7 @@ pub const DIRECT_SOURCE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 /// Longer than the proxy waits for the directory, so that the proxy gives up first.
 const ANSWER_LIMIT: Duration = Duration::from_secs(40);
 
-/// How often, at most, a proxy that is as good as the direct path is called worse.
+/// The maximum probability of judging a proxy as worse when it is as good as the direct path.
 const FALSE_ALARMS: f64 = 1e-4;
 
 /// One way to the directory.
@@ -95,10 +95,10 @@ impl fmt::Display for Tally {
 
 /// Asserts that equally many logins fail no more often through the proxy than directly.
 ///
-/// Where the directory fails none, the proxy may fail none. Where it fails some by itself, comparing the two counts
-/// would fail every second run. If both paths are equally good, each failure is as likely on one as on the other, so the
-/// proxy is worse only if it has a share that a fair coin would hardly give it (a one-sided sign test). Beside 20 direct
-/// failures that takes 53, and beside none 14.
+/// If the directory fails no login, the proxy may fail none. If the directory fails some by itself, comparing the two
+/// counts would fail every second run. When both paths are equally good, each failure is equally likely on either, so
+/// the proxy counts as worse only if its share is very unlikely for a fair coin (a one-sided sign test). That takes 53
+/// failures against 20 direct ones, and 14 against none.
 pub fn assert_no_worse<D: Directory>([direct, proxied]: &[Tally; 2]) {
     println!("\n  directly:          {direct}\n  through the proxy: {proxied}");
     assert_eq!(direct.total(), proxied.total());
@@ -123,7 +123,7 @@ fn chance_of_at_least(heads: usize, tosses: usize) -> f64 {
 }
 
 #[test]
-fn luck_explains_a_small_excess_of_failures_but_not_a_large_one() {
+fn the_sign_test_accepts_a_small_excess_of_failures_but_not_a_large_one() {
     let is_luck = |direct: usize, proxied: usize| chance_of_at_least(proxied, direct + proxied) >= FALSE_ALARMS;
     assert!(is_luck(0, 0) && is_luck(0, 13) && is_luck(20, 52) && is_luck(2_000, 2_100));
     assert!(!is_luck(0, 14) && !is_luck(20, 53) && !is_luck(2_000, 2_400));

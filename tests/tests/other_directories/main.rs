@@ -1,4 +1,4 @@
-//! Real OpenDJ, ApacheDS and GLAuth behind a proxy, each beside the direct path.
+//! Real OpenDJ, ApacheDS and GLAuth behind a proxy, each compared with a direct connection.
 //!
 //! The servers are not Debian packages, so the tests are ignored. `make directories` installs them and runs the tests.
 

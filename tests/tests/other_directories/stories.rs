@@ -1,4 +1,4 @@
-//! What must hold at each directory.
+//! The scenarios that must pass with each directory.
 
 use std::thread;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use bindproxy_tests::wait::Stopwatch;
 use crate::directory::{ALICES, Directory, MAX_FAILURES, PASSWORD, STAFF, TYPISTS};
 use crate::logins::{Outcome, Route, Tally, assert_no_worse};
 
-/// Ordinary logins go on for at least so many minutes.
+/// The environment variable that sets the minimum duration of the ordinary logins, in minutes.
 const MINUTES_VARIABLE: &str = "BINDPROXY_DIRECTORIES_MINUTES";
 
 const OLD_PASSWORD_TRIES: usize = 20;
@@ -44,7 +44,7 @@ pub fn an_old_password_reaches_the_directory_once(directory: &impl Directory) {
         let mut phone = Tally::default();
         phone.extend((0..OLD_PASSWORD_TRIES).map(|_| route.login(&name, "old-password")));
         assert_eq!(phone.failed(), OLD_PASSWORD_TRIES);
-        // Her login would clear the counter.
+        // Read the failure count first, because the user's login would clear it.
         let counted = directory.failures(alice);
         let login = route.login(&name, PASSWORD);
         print!("\n  {alice}: the directory counts {counted}, and her login is {login:?}. Her phone: {phone}");

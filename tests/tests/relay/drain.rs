@@ -40,14 +40,15 @@ fn connections_are_cut_after_the_drain_timeout() {
 
 /// As under systemd or the kubelet: each process ends by itself and gets a successor.
 #[test]
-fn a_process_that_retires_cuts_nobody() {
+fn a_retiring_process_disconnects_no_client() {
     let (server, front) = (Greeter::start("server"), ports::free_address());
     let text =
         one_relay(front, &[server.address], "") + "\nlimits: {retireAfterSessions: 100}\ndrain: {timeoutSeconds: 60}";
     let mut proxy = Relaying::start(&text);
     let (mut guest, _) = Guest::enter(front).unwrap();
     (2..=100).for_each(|client| assert!(visit(front).is_ok(), "it retired before client {client}"));
-    // It adds up to a tenth to the limit, and may close its port before it has served the last of them.
+    // The process adds up to a tenth to the limit, and may close its port before it has served the last of these
+    // clients.
     (101..=111).for_each(|_| drop(visit(front)));
     wait::until_true("the process to retire", PATIENCE, || proxy.metric("bindproxy_draining", &[]) == 1.0);
     wait::until_true("the port to close", PATIENCE, || TcpStream::connect(front).is_err());

@@ -45,7 +45,7 @@ fn a_silent_target_delays_only_the_first_clients() {
 }
 
 #[test]
-fn without_any_target_the_client_reads_nothing() {
+fn without_any_target_the_client_is_closed_without_data() {
     let front = ports::free_address();
     let _proxy = Relaying::start(&one_relay(front, &[ports::free_address(), ports::free_address()], ""));
     for _ in 0..8 {

@@ -209,7 +209,7 @@ impl Guest {
     }
 }
 
-/// Enters, says something and leaves. Returns the name of the server that greeted.
+/// Connects, sends some text, and disconnects. Returns the name of the server that greeted.
 pub(crate) fn visit(address: SocketAddr) -> io::Result<String> {
     let (mut guest, greeting) = Guest::enter(address)?;
     guest.echo("hello")?;

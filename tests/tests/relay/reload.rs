@@ -6,7 +6,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use crate::fixture::{Greeter, Guest, Relaying, one_relay, visit};
 
 #[test]
-fn connected_clients_stay_on_a_target_that_is_gone() {
+fn connected_clients_stay_on_a_target_that_a_reload_removes() {
     let (old, new, front) = (Greeter::start("old"), Greeter::start("new"), ports::free_address());
     let proxy = Relaying::start(&one_relay(front, &[old.address], ""));
     let (mut guest, greeting) = Guest::enter(front).unwrap();

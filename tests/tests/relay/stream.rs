@@ -1,5 +1,5 @@
-//! What a connection through a relay is like: its end, its pace, its limits, TLS, and who the target thinks the client
-//! is.
+//! The behavior of a relayed connection: closing, flow control, limits, TLS, and the client address that the target
+//! sees.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
@@ -58,7 +58,7 @@ fn the_idle_timeout_of_ldap_does_not_apply() {
 }
 
 #[test]
-fn a_client_over_the_limit_reads_nothing() {
+fn a_client_over_the_connection_limit_is_closed_without_data() {
     let (server, front) = (Greeter::start("server"), ports::free_address());
     let text = one_relay(front, &[server.address], "") + "\nlimits: {maxConnections: 1}";
     let _proxy = Relaying::start(&text);
@@ -91,7 +91,7 @@ fn a_relay_speaks_tls_on_either_side() {
 }
 
 #[test]
-fn the_target_sees_the_source_address_or_the_client() {
+fn the_target_sees_the_configured_source_address_or_the_clients_address() {
     let (server, header_out) = (Greeter::start("server"), Greeter::behind_proxy("server"));
     let fronts = ports::free_addresses(3);
     let _proxy = Relaying::start(&format!(
@@ -129,7 +129,7 @@ fn greeting(mut stream: TcpStream) -> String {
 }
 
 #[test]
-fn weights_share_the_load() {
+fn connections_are_distributed_by_weight() {
     let servers = [Greeter::start("heavy"), Greeter::start("light"), Greeter::start("spare")];
     let front = ports::free_address();
     let [heavy, light, spare] = servers.each_ref().map(|server| server.address.port());

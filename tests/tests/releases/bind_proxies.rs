@@ -32,7 +32,7 @@ pub(crate) fn schema_of(crd: &Value) -> Value {
     crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone()
 }
 
-/// What an API server with one CRD does to a new BindProxy.
+/// Simulates how an API server with a given CRD admits a new BindProxy.
 pub(crate) struct Admission {
     pub(crate) schema: Value,
     rules: CompiledSchema,

@@ -11,7 +11,7 @@ use crate::files::{check, documents, furnish, write};
 use crate::schema::entries;
 
 const EXAMPLES: &str = "deploy/examples";
-/// A part of a configuration, and files for other programs.
+/// Example files that are not complete configurations: a fragment of one, and files for other programs.
 const NO_CONFIGURATIONS: [&str; 4] = ["/cluster/base.yaml", "/compose.yaml", "/argocd/", "/prometheus/"];
 
 #[test]

@@ -38,10 +38,10 @@ pub(crate) fn record(file: &str, contents: &[u8]) {
     }
 }
 
-/// The tests of the wire hold the files of this build against the messages that they stand for.
+/// The wire protocol's own tests compare this build's files with the messages that they encode.
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_frames_of_each_release_decode_and_are_those_of_this_build() {
+fn the_frames_of_each_release_decode_and_equal_those_of_this_build() {
     for release in releases::all() {
         let files = release.files_in(&format!("{GOLDEN}/cluster-v1"));
         assert!(!files.is_empty(), "{release}");
@@ -55,7 +55,7 @@ fn the_frames_of_each_release_decode_and_are_those_of_this_build() {
 }
 
 #[test]
-fn hashes_and_owners_are_those_of_each_release() {
+fn hashes_and_coordinators_are_the_same_as_in_each_release() {
     let answers = hashes::answers();
     record("hashes.txt", answers.as_bytes());
     for (release, known) in of_each_release("hashes.txt") {

@@ -78,7 +78,7 @@ pub(crate) fn answers() -> String {
     for password in (0..8).map(|number| "pässword".repeat(1 + number * number)) {
         for version in [LdapVersion::V2, LdapVersion::V3] {
             let digest = keys(true).credential(version, names()[0].as_bytes(), password.as_bytes()).digest;
-            // The answers of the releases have the type's former name.
+            // The recorded answers of the releases contain the type's former name.
             let counter = format!("{:?}", PasswordCounter::one(&digest)).replace("PasswordCounter", "Passwords");
             let all = format!("{} {} {counter}", hex(&digest.0), hex(digest.password().octets()));
             say(format!("password of {} bytes, {version:?}", password.len()), all);

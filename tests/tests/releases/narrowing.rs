@@ -67,7 +67,7 @@ fn new_rules(path: &str, old: &Value, new: &Value) -> Vec<String> {
     rules(new).into_iter().filter(|rule| !before.contains(rule)).collect()
 }
 
-/// Returns true if `new` is `old` with more fields at most.
+/// Returns true if `new` equals `old`, except that it may have more fields.
 fn extends(new: &Value, old: &Value) -> bool {
     match (new, old) {
         (Value::Object(_), Value::Object(old)) => old.iter().all(|(name, old)| extends(&new[name], old)),

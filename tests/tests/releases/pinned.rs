@@ -18,7 +18,8 @@ const CASES: &str = "tests/bindproxies/accepted";
 
 /// Returns what this operator makes of BindProxies that `release` accepts, once for each configuration.
 ///
-/// Each is taken as created under this CRD, and as stored with the defaults of the release's CRD before.
+/// Each BindProxy is tested twice: as created under this CRD, and as stored earlier with the defaults of the release's
+/// CRD.
 pub(crate) fn expressible(release: Release) -> Vec<(String, ValidatedBindProxy)> {
     let (admission, schema) = (Admission::of(&released_crd(release)), schema_of(&current_crd()));
     let mut candidates = bind_proxies::of_release(release);
@@ -72,7 +73,7 @@ fn absent_sections(path: &str, pointer: &str, value: &Value, schema: &Value) -> 
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_release_knows_each_field_that_is_written_or_hashed() {
+fn each_release_knows_every_field_that_is_written_or_hashed_for_it() {
     for release in releases::all() {
         let schema = configuration_schema(release);
         for (name, proxy) in expressible(release) {

@@ -20,7 +20,7 @@ pub(crate) fn two_members(slapd: &Slapd, files: &Scratch, second_program: &Path)
     let cluster = Cluster::new(files.path(), "corp", 2);
     let relayed = slapd.endpoint().socket_address().port();
     [(0, "first"), (1, "second")].map(|(number, name)| {
-        // They start one after the other. If the second were a seed too, the first would wait for it in vain.
+        // The members start one after the other. If the second were a seed too, the first would wait for it in vain.
         let member = cluster.member(number).named(name).with_seeds(&[cluster.address(0)]);
         Configuration::in_front_of(&slapd.endpoint())
             .listener(&format!("name: relayed, address: '{}', relay: other", ports::free_address()))
@@ -98,7 +98,7 @@ fn lost(known: &Value, now: &Value, place: &str) -> Vec<String> {
 }
 
 #[test]
-fn each_route_answers_all_that_each_release_answered() {
+fn each_route_still_returns_every_field_that_a_release_returned() {
     let answers = Value::Object(answers());
     fixtures::record("routes.json", &serde_json::to_vec_pretty(&answers).unwrap());
     for (release, known) in fixtures::of_each_release("routes.json") {

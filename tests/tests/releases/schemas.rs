@@ -61,14 +61,14 @@ fn assert_not_narrowed(old: impl Fn(Release) -> Value, new: &Value, exceptions: 
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_configuration_is_not_narrowed() {
+fn the_configuration_schema_accepts_everything_that_a_release_accepted() {
     let schema = inlined(&parsed(&bindproxy::config::schema_text()));
     assert_not_narrowed(configuration_schema, &schema, IN_THE_CONFIGURATION);
 }
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_crd_is_not_narrowed() {
+fn the_crd_accepts_everything_that_a_release_accepted() {
     assert_not_narrowed(|release| schema_of(&released_crd(release)), &schema_of(&current_crd()), IN_THE_CRD);
 }
 
@@ -91,7 +91,7 @@ fn the_crd_keeps_its_names_and_versions() {
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_values_are_not_narrowed() {
+fn the_values_schema_accepts_everything_that_a_release_accepted() {
     for (chart, exceptions) in CHARTS.into_iter().zip([IN_THE_OPERATORS_VALUES, &[]]) {
         let path = format!("{chart}/values.schema.json");
         assert_not_narrowed(

@@ -76,8 +76,8 @@ cluster: {{name: mail/corp, address: '{peers}', nodeName: corp-0, discovery: {{s
 
 #[test]
 #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
-fn explain_gathers_from_a_member_of_the_previous_release_and_answers_it() {
-    // The members share the records of accounts, so both know that the budget is short.
+fn explain_works_in_both_directions_with_a_member_of_the_previous_release() {
+    // The members share their account records, so both know that little of the failure budget is left.
     let finding = "may need two attempts: after 1 failure, bindproxy throttles a new password until it is sent again \
                    after a pause.";
     let release = releases::previous();
@@ -91,7 +91,8 @@ fn explain_gathers_from_a_member_of_the_previous_release_and_answers_it() {
     let both_answer = |member| explain(member, "here")["answered"].as_array().map(Vec::len) == Some(2);
     wait::until_true("the members to know each other", PATIENCE, || members.iter().all(both_answer));
     for (member, dn) in members.iter().zip([&old_here, &old_there]) {
-        // At its third try, which is the threshold, a password is known as a device's and costs the owner no try.
+        // At its third attempt, which is the threshold, a password is classified as a device's stale password, and no
+        // longer costs the user an attempt.
         assert_eq!([(); 2].map(|()| login(&member.endpoint(), dn, "stale")), [49; 2]);
     }
     for (member, who) in members.iter().zip(["there", "here"]) {

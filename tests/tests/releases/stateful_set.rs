@@ -43,7 +43,7 @@ fn before_and_after(release: Release) -> (Value, Value) {
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn immutable_fields_are_equal() {
+fn immutable_fields_are_the_same_as_in_each_release() {
     for release in releases::all() {
         let (before, after) = before_and_after(release);
         assert_eq!(after["metadata"]["name"], before["metadata"]["name"], "{release}");

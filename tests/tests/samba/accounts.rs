@@ -66,12 +66,12 @@ fn guesses_for_six_names_of_one_account_count_together() {
             });
         }
     });
-    // The second attempt is kept for the owner.
+    // The second attempt is reserved for the user.
     assert_eq!((samba.failures(&dn), samba.locked(&dn)), (1, false));
 }
 
 #[test]
-fn the_sub_code_of_a_refused_reader_account_is_put_into_words() {
+fn the_sub_code_of_a_rejected_service_account_is_explained_in_plain_words() {
     let samba = crate::directory();
     for (user, attribute, value, reason) in [
         ("disabled-reader", "userAccountControl", "514", "the account is disabled"),
@@ -85,7 +85,7 @@ fn the_sub_code_of_a_refused_reader_account_is_put_into_words() {
 }
 
 #[test]
-fn the_first_sentence_names_what_keeps_the_right_password_out() {
+fn the_first_sentence_of_explain_says_why_the_correct_password_is_rejected() {
     let (directory, reading) = start(&[]);
     for (user, attribute, value, sentence) in [
         ("told-expired", "accountExpires", "132223104000000000", "The account of {} has expired."),
@@ -101,7 +101,7 @@ fn the_first_sentence_names_what_keeps_the_right_password_out() {
 }
 
 #[test]
-fn guesses_are_found_under_whatever_name_they_came() {
+fn guesses_are_found_whichever_name_of_the_account_they_used() {
     let (samba, reading) = start(&[]);
     for (user, name) in [("told-at", "told-at@EXAMPLE"), ("told-path", "example.test/Users/told-path")] {
         let dn = samba.add_user(user, "right");

@@ -1,4 +1,5 @@
-//! The controls of Active Directory in the table of `docs/threat-model.md`, each directly and through the proxy.
+//! The security controls of Active Directory in the table of `docs/threat-model.md`, each tested without and with the
+//! proxy.
 
 use bindproxy_tests::reading::Reading;
 use bindproxy_tests::request::{self, Change};
@@ -7,7 +8,7 @@ use bindproxy_tests::stale_device::login;
 
 use crate::every_directory::setting;
 
-/// Each with the attribute that turns it on, its value, and the sub-code of the refusal.
+/// Each control has the attribute that enables it, the attribute's value, and the sub-code of the rejection.
 const CONTROLS: [(&str, &[u8], &str); 4] = [
     ("userAccountControl", b"514", "data 533"),
     // 2020-01-01 in 100 ns since 1601.
@@ -17,7 +18,7 @@ const CONTROLS: [(&str, &[u8], &str); 4] = [
 ];
 
 #[test]
-fn a_good_password_is_refused_when_disabled_expired_due_for_a_change_or_outside_logon_hours() {
+fn a_known_good_password_fails_if_disabled_expired_due_for_a_change_or_outside_logon_hours() {
     let (samba, plain) = setting();
     let protecting = Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &[("softLockout", "")]);
     protecting.safety();

@@ -48,7 +48,7 @@ fn an_old_password_by_ntlm_is_counted_every_time() {
 }
 
 #[test]
-fn a_login_outlasts_start_tls_as_it_does_directly() {
+fn a_login_survives_start_tls_as_it_does_without_the_proxy() {
     let samba = Samba::shared();
     let dn = samba.add_user("late-tls", "right");
     let proxy = Configuration::in_front_of(&samba.endpoint()).start();

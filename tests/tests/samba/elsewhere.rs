@@ -40,7 +40,7 @@ fn fail_by_ntlm(samba: &Samba, user: &str) {
 }
 
 #[test]
-fn after_failures_by_ntlm_the_owner_who_is_held_back_is_not_taken_for_a_device() {
+fn after_ntlm_failures_a_throttled_user_is_not_mistaken_for_a_device() {
     let samba = Samba::shared();
     let dn = add_user(samba, "mapped-drive");
     let reading = Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &[("softLockout", "reserve: 2")]);
@@ -60,7 +60,7 @@ fn after_failures_by_ntlm_the_owner_who_is_held_back_is_not_taken_for_a_device()
 }
 
 #[test]
-fn the_sum_at_the_pdc_emulator_is_known_under_all_names() {
+fn the_failure_sum_at_the_pdc_emulator_is_recognized_under_all_names() {
     let samba = Samba::shared();
     let (dn, domain) = (add_user(samba, "summed"), Domain::around(samba));
     let [pdc, second, third] = domain.controllers();

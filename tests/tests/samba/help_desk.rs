@@ -1,4 +1,4 @@
-//! The help desk's answers count accounts, and overlook no lock.
+//! The help desk's answers count accounts rather than names, and miss no lockout.
 
 use std::process::Command;
 

@@ -47,7 +47,7 @@ const QUIRKS: Quirks = Quirks {
     unlock_options: || vec![format!("--configfile={}", directory().configuration_file().display())],
 };
 
-/// Odd but legal LDAP is answered through the proxy as without it.
+/// Unusual but legal LDAP requests get the same answers with and without the proxy.
 #[test]
 fn differential() {
     if differential::is_asked_for() {

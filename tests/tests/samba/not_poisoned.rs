@@ -1,5 +1,5 @@
-//! A refusal for the state of an account has another sub-code than `52e` ("the password is wrong"), and is never
-//! remembered.
+//! A rejection because of the account's state has a sub-code other than `52e` ("the password is wrong"), and is never
+//! cached.
 
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::stale_device::{cached, login, never_from_the_cache};
@@ -8,7 +8,7 @@ use super::every_directory::not_poisoned::{State, ends_at_once};
 use super::every_directory::setting;
 
 #[test]
-fn sub_code_52e_is_remembered_as_a_wrong_password() {
+fn sub_code_52e_is_cached_as_an_incorrect_password() {
     let (samba, proxy) = setting();
     let dn = samba.add_user("wrong", "right");
     let answer = cached(samba, &proxy.endpoint(), &dn, "wrong");
@@ -18,7 +18,7 @@ fn sub_code_52e_is_remembered_as_a_wrong_password() {
 }
 
 #[test]
-fn sub_code_533_for_a_disabled_account_is_not_remembered() {
+fn sub_code_533_for_a_disabled_account_is_not_cached() {
     ends_at_once(&State {
         user: "disabled",
         begin: (Change::Replace, "userAccountControl", &[b"514"]),
@@ -29,7 +29,7 @@ fn sub_code_533_for_a_disabled_account_is_not_remembered() {
 }
 
 #[test]
-fn sub_code_701_for_an_expired_account_is_not_remembered() {
+fn sub_code_701_for_an_expired_account_is_not_cached() {
     ends_at_once(&State {
         user: "account-expired",
         // 2020-01-01 in 100 ns since 1601.
@@ -41,7 +41,7 @@ fn sub_code_701_for_an_expired_account_is_not_remembered() {
 }
 
 #[test]
-fn sub_code_773_for_a_password_that_must_be_changed_is_not_remembered() {
+fn sub_code_773_for_a_password_that_must_be_changed_is_not_cached() {
     ends_at_once(&State {
         user: "must-change",
         begin: (Change::Replace, "pwdLastSet", &[b"0"]),
@@ -52,7 +52,7 @@ fn sub_code_773_for_a_password_that_must_be_changed_is_not_remembered() {
 }
 
 #[test]
-fn sub_code_532_for_an_expired_password_is_not_remembered() {
+fn sub_code_532_for_an_expired_password_is_not_cached() {
     let samba = crate::directory();
     let (_, proxy) = setting();
     let dn = samba.add_user("expired", "right");
@@ -61,15 +61,16 @@ fn sub_code_532_for_an_expired_password_is_not_remembered() {
     assert!(direct.diagnostic().contains("data 532"), "the premise: {direct:?}");
     never_from_the_cache(samba, &proxy.endpoint(), &dn, "right", 49);
     cached(samba, &proxy.endpoint(), &dn, "wrong");
-    // "Now" is taken only for a password that was to be changed.
+    // Samba accepts the value for "now" only if the password was first marked as needing a change.
     samba.modify(&dn, &[(Change::Replace, "pwdLastSet", &[b"0"])]);
     samba.modify(&dn, &[(Change::Replace, "pwdLastSet", &[b"-1"])]);
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
 }
 
-/// Samba counts a bind with an empty password; Active Directory takes it for anonymous. Either way the directory says it.
+/// Samba counts a bind with an empty password as a failure, while Active Directory treats it as anonymous. Either way,
+/// the directory decides.
 #[test]
-fn an_empty_password_does_not_keep_the_right_one_out() {
+fn an_empty_password_does_not_cause_the_correct_one_to_be_rejected() {
     let (samba, proxy) = setting();
     let dn = samba.add_user("empty", "right");
     for expected in 1..=2 {

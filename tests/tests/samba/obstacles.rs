@@ -1,4 +1,4 @@
-//! What a domain can put before the right password.
+//! The account states in which a domain rejects the correct password.
 
 use bindproxy_tests::samba::Samba;
 
@@ -7,7 +7,7 @@ use crate::every_directory::obstacles::{Obstacle, assert_advice_works, clear, re
 const LONG_AGO: &str = "132223104000000000";
 
 #[test]
-fn the_advice_for_each_obstacle_lets_the_owner_in() {
+fn following_the_advice_for_each_login_obstacle_lets_the_user_log_in() {
     let not_now_or_here = ["at that time or from that host", "logon hours and workstations"];
     assert_advice_works(&[
         Obstacle {

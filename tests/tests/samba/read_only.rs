@@ -27,7 +27,8 @@ fn accounts_are_protected_at_a_read_only_controller_with_and_without_its_hub() {
             hub.add_user(account, RIGHT);
         }
     });
-    // From now on it shows the counter of one account, as it does at any site that uses it.
+    // From now on, the read-only controller shows the failure count of one account, as it does at any site that uses
+    // it.
     assert_eq!(["typo", RIGHT].map(|password| login(&branch.read_only(), &Samba::dn("cached"), password)), [49, 0]);
     let passes = |case: &mut dyn FnMut()| catch_unwind(AssertUnwindSafe(case)).is_ok();
     let passed = [
@@ -94,7 +95,7 @@ fn without_its_hub_it_is_skipped(branch: &mut Branch) {
     }
 }
 
-/// It counts these failures itself, although it answers that it has found no logon server.
+/// The read-only controller counts these failures itself, although it answers that it has found no logon server.
 fn without_its_hub_guesses_lock_no_cached_account(branch: &Branch) {
     let reading =
         Reading::before(&branch.read_only(), &Samba::dn("branch-reader"), RIGHT, &[("softLockout", "reserve: 2")]);
@@ -105,9 +106,9 @@ fn without_its_hub_guesses_lock_no_cached_account(branch: &Branch) {
     assert_eq!(login(&reading.proxy.endpoint(), &dn, RIGHT), 0);
 }
 
-/// Controllers give that answer also for the accounts of a trusted domain that is down.
+/// Controllers also answer "no logon server" for the accounts of a trusted domain that is down.
 #[test]
-fn controllers_that_all_lack_a_logon_server_are_not_sick() {
+fn controllers_that_all_lack_a_logon_server_are_not_degraded() {
     let samba = Samba::shared();
     let fronts = [(); 2].map(|()| Front::before(samba.endpoint(), Arc::new(CutOff(AtomicBool::new(true)))));
     for names in [["a"; 6], ["a", "b", "c", "a", "b", "c"]] {
@@ -132,7 +133,7 @@ fn the_only_controller_stays_in_use_without_a_logon_server_and_the_log_says_so()
     assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
 }
 
-/// Finds no logon server while it is true.
+/// Answers that there is no logon server, while the flag is true.
 struct CutOff(AtomicBool);
 
 impl Script for CutOff {

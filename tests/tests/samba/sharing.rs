@@ -18,7 +18,7 @@ fn a_new_login_never_has_the_rights_of_an_earlier_one() {
     for (change, code) in [(Change::Add, 0), (Change::Delete, 50)] {
         samba.modify(&Samba::dn("Domain Admins"), &[(change, "member", &[dn.as_bytes()])]);
         let mut newest = crowd::sharing(&proxy, &dn, "right", 1).remove(0);
-        // While the newest connection is busy, an older one would be the better choice.
+        // While the newest connection is busy, load balancing alone would prefer an older one.
         clients[0].send(&request::message(9, &crowd::read(&dn, "cn")).repeat(60));
         clients[0].frame();
         assert_eq!(newest.ask(&write).code(), code);

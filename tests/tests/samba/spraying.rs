@@ -1,5 +1,5 @@
-//! A domain controller reveals that a password is right even if it does not let the owner in. And it has many names for
-//! one account.
+//! A domain controller reveals that a password is correct even if it does not let the user log in. It also has many
+//! names for one account.
 
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::reading::Reading;

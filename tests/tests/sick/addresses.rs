@@ -52,7 +52,7 @@ fn an_empty_server_at_one_address_is_skipped() {
 }
 
 #[test]
-fn a_client_that_stays_is_cut_off_from_an_address_that_freezes() {
+fn a_connected_client_is_disconnected_from_an_address_that_freezes() {
     with_site(false, |mut site| {
         site.infect(1, Illness::Refused);
         let (proxy, dn) = (site.by_name().section("upstreamPolicy", BRISK).start(), Slapd::dn("service"));

@@ -1,4 +1,4 @@
-//! A server that shows its entries, and checks no password.
+//! A server that shows its entries, but cannot check any password.
 
 use std::io;
 use std::sync::Arc;
@@ -75,7 +75,7 @@ fn a_name_outside_the_bases_does_not_hide_that_binds_fail() {
 }
 
 #[test]
-fn an_error_that_all_servers_give_to_unknown_names_makes_none_sick() {
+fn an_error_that_all_servers_give_to_unknown_names_marks_none_as_degraded() {
     let first = slapd(Settings::default());
     let second = slapd(Settings::default());
     let [one, other] = [&first, &second].map(|it| Front::before(it.endpoint(), Arc::new(FailsBinds("cn=", Some(53)))));

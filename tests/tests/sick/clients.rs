@@ -91,8 +91,8 @@ impl Clients {
         *self.shared.phone.lock() = Some(Slapd::dn(&format!("phone-{phone}")));
     }
 
-    /// Returns the time from `since` until the last client was served again, or the clients that have not been since
-    /// `deadline`.
+    /// Returns the time from `since` until the last client was served again, or else the clients that have not been
+    /// served since `deadline`.
     pub(crate) fn served_again(&self, since: Duration, deadline: Duration) -> Result<Duration, String> {
         let service = *self.shared.service.lock();
         let is_unserved = |(_, it): &(Habit, Service)| it.last_failed > deadline || it.last_served < deadline;

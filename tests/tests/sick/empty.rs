@@ -1,4 +1,5 @@
-//! A replica that was rebuilt refuses right passwords. That must not outlast its being empty, nor help an old password.
+//! A rebuilt replica rejects correct passwords while it is empty. Those rejections must end once it is filled, and must
+//! not give an old password extra attempts.
 
 use std::time::Duration;
 
@@ -60,7 +61,7 @@ fn right_passwords_work_once_the_only_server_is_filled() {
 }
 
 #[test]
-fn an_old_password_is_asked_about_once_after_the_server_is_filled() {
+fn an_old_password_reaches_the_directory_once_after_the_server_is_filled() {
     let server = empty();
     let proxy = Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", BRISK).start();
     let (front, phone) = (proxy.endpoint(), Slapd::dn("phone-0"));
@@ -78,7 +79,7 @@ fn an_old_password_is_asked_about_once_after_the_server_is_filled() {
 }
 
 #[test]
-fn what_an_empty_server_refused_is_withdrawn_at_all_members_when_it_is_skipped() {
+fn rejections_by_an_empty_server_are_cleared_at_all_members_when_it_is_skipped() {
     let first = empty();
     let second = slapd(Settings::default());
     let scratch = Scratch::new("members");
@@ -121,7 +122,7 @@ fn a_replica_halfway_through_its_first_copy_is_skipped() {
 }
 
 #[test]
-fn the_reader_account_shows_that_a_server_is_empty_where_anonymous_clients_see_nothing() {
+fn the_service_account_detects_an_empty_server_where_anonymous_clients_see_nothing() {
     let closed = || Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
     let first = slapd(Settings { is_empty: true, ..closed() });
     let second = slapd(closed());
@@ -132,7 +133,7 @@ fn the_reader_account_shows_that_a_server_is_empty_where_anonymous_clients_see_n
 }
 
 #[test]
-fn right_passwords_work_when_the_filled_server_is_back_beside_an_empty_one() {
+fn correct_passwords_work_when_the_filled_server_is_back_while_the_other_is_empty() {
     let first = empty();
     let mut second = slapd(Settings::default());
     let slow_return = "healthCheck: {intervalSeconds: 1, successThreshold: 6}";
@@ -147,7 +148,7 @@ fn right_passwords_work_when_the_filled_server_is_back_beside_an_empty_one() {
 }
 
 #[test]
-fn the_help_desk_asks_a_server_that_has_its_entries() {
+fn the_help_desk_queries_a_server_that_is_not_empty() {
     let first = empty();
     let second = slapd(Settings::default());
     let proxy = two(&first, &second).section("upstreamPolicy", BRISK).section("directory", "").start();
@@ -157,7 +158,7 @@ fn the_help_desk_asks_a_server_that_has_its_entries() {
 }
 
 #[test]
-fn the_reader_account_shows_that_389_ds_has_only_its_base_entry() {
+fn the_service_account_detects_that_389_ds_has_only_its_base_entry() {
     let new = DirectoryServer389::start_without_tls();
     let filled = Server::server_389();
     let both = Configuration::default().upstream("new", &new.endpoint(), "priority: 0");
@@ -168,7 +169,7 @@ fn the_reader_account_shows_that_389_ds_has_only_its_base_entry() {
 }
 
 #[test]
-fn a_dead_link_is_found_where_only_binds_show_it() {
+fn a_server_whose_backend_is_down_is_detected_where_only_binds_show_it() {
     let mut first = slapd(Settings::default());
     let second = slapd(Settings::default());
     first.lose_link("require authc");
@@ -185,7 +186,7 @@ fn a_dead_link_is_found_where_only_binds_show_it() {
 }
 
 #[test]
-fn no_cached_search_outlasts_an_empty_server() {
+fn searches_cached_from_an_empty_server_are_cleared_once_it_is_filled() {
     let server = empty();
     let dn = Slapd::dn("person-0");
     let rules = format!("rules: [{{name: people, base: '{dn}', ttlSeconds: 600, negativeTTLSeconds: 600}}]");

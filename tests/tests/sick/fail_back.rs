@@ -1,4 +1,4 @@
-//! Writers that have landed at a read-only standby come back to the primary.
+//! Clients that write, and that failed over to a read-only standby, return to the primary.
 
 use std::io;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::server::{RIGHT, Server, slapd};
 use crate::site::{BRISK, Site, with_reader};
 
 #[test]
-fn a_writer_at_the_standby_is_disconnected_after_its_refusal_and_a_reader_stays() {
+fn at_the_standby_a_client_is_disconnected_after_a_rejected_write_but_not_for_reading() {
     for (refusal, sharing) in [(10, "mode: Off"), (53, "mode: SameCredentials, connections: 1, afterMilliseconds: 0")] {
         let primary = slapd(Settings::default());
         let read_only = match refusal {
@@ -74,7 +74,7 @@ fn a_refused_writer_that_never_pauses_is_disconnected_after_5_s() {
 }
 
 #[test]
-fn a_refused_write_has_the_primary_checked_ahead_of_schedule() {
+fn a_rejected_write_triggers_an_early_health_check_of_the_primary() {
     let primary = slapd(Settings::default());
     let standby = standby();
     let mut servers = [primary, standby].map(Server::Slapd);
@@ -120,7 +120,7 @@ fn a_primary_that_hides_more_than_its_standby_is_used_after_one_refused_write() 
 }
 
 #[test]
-fn refused_writers_that_come_back_together_all_reach_the_hiding_primary() {
+fn rejected_writers_that_reconnect_together_all_reach_a_primary_that_hides_its_entries() {
     let strict =
         Settings { access: vec!["to * by self write by users read by * none".to_owned()], ..Settings::default() };
     let primary = slapd(strict);
@@ -143,7 +143,7 @@ fn refused_writers_that_come_back_together_all_reach_the_hiding_primary() {
     assert_eq!(codes, [0; 3]);
 }
 
-/// Answers no login of a person before three have come.
+/// Answers no user login until three have arrived.
 #[derive(Default)]
 struct LogInTogether(AtomicUsize);
 
@@ -158,7 +158,7 @@ impl Script for LogInTogether {
 }
 
 #[test]
-fn a_writer_whose_login_has_not_reached_the_hiding_primary_tests_it_again() {
+fn a_writer_retests_a_primary_that_hides_its_entries_if_its_login_did_not_reach_it() {
     let strict = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
     let primary = slapd(strict);
     let standby = standby();
@@ -174,7 +174,7 @@ fn a_writer_whose_login_has_not_reached_the_hiding_primary_tests_it_again() {
 }
 
 #[test]
-fn a_primary_that_lacks_only_the_reader_account_is_used_after_one_refused_write() {
+fn a_primary_that_lacks_only_the_service_account_is_used_after_one_refused_write() {
     let writable = Settings { access: vec!["to * by self write by * read".to_owned()], ..Settings::default() };
     let primary = slapd(writable);
     let standby = standby();
@@ -189,7 +189,7 @@ fn a_primary_that_lacks_only_the_reader_account_is_used_after_one_refused_write(
 }
 
 #[test]
-fn an_empty_primary_gets_one_login_of_a_refused_writer_and_its_refusal_is_not_passed_on() {
+fn an_empty_primary_gets_one_login_of_a_rejected_writer_and_its_rejection_is_not_passed_on() {
     let primary = slapd(Settings { is_empty: true, ..Settings::default() });
     let standby = standby();
     let (proxy, [writer, other]) = (two(&primary.endpoint(), &standby).start(), ["service", "person-0"].map(Slapd::dn));

@@ -41,7 +41,7 @@ fn binds(server: &Server, uid: &str) -> usize {
 }
 
 #[test]
-fn three_phones_with_old_passwords_send_nobody_else_to_the_standby() {
+fn three_phones_with_old_passwords_cause_no_failover_for_other_users() {
     let mut servers = primary_and_standby("to * by self write by * read");
     let site = Site::new(&mut servers, false);
     let (proxy, writer) = (start(site.by_upstreams(), ""), Slapd::dn("service"));
@@ -63,7 +63,7 @@ fn three_phones_with_old_passwords_send_nobody_else_to_the_standby() {
 }
 
 #[test]
-fn a_server_that_refuses_what_another_accepts_is_skipped_for_everybody() {
+fn a_server_that_rejects_a_password_that_another_accepts_is_skipped_for_all_users() {
     for way in ["upstreams", "one name", "connections of their own"] {
         let mut servers = primary_and_standby("to * by * read");
         let site = Site::new(&mut servers, false);
@@ -72,7 +72,7 @@ fn a_server_that_refuses_what_another_accepts_is_skipped_for_everybody() {
             "connections of their own" => start(site.by_upstreams(), "reuseConnections: false"),
             _ => start(site.by_upstreams(), ""),
         };
-        // One address of a name is as good as the other, so the broken server is the one that is in use.
+        // Either address of the name may have been chosen, so break the server that is in use.
         let in_use = site.servers.iter().max_by_key(|server| server.binds().iter().sum::<usize>()).unwrap();
         for uid in PHONES.iter().chain(&["person-0"]) {
             in_use.set_password(&Slapd::dn(uid), "{SASL}nobody@answers");
@@ -105,7 +105,7 @@ fn right_passwords_work_soon_after_the_outage_of_a_backend_that_both_servers_sha
 }
 
 #[test]
-fn a_server_that_hides_its_entries_and_comes_back_empty_is_found_by_its_refusals() {
+fn a_server_that_hides_its_entries_and_comes_back_empty_is_detected_by_its_rejections() {
     let mut servers = primary_and_standby("to * by users read by * none");
     let site = Site::new(&mut servers, false);
     let proxy = start(site.by_upstreams(), "");
@@ -114,7 +114,7 @@ fn a_server_that_hides_its_entries_and_comes_back_empty_is_found_by_its_refusals
     wait::until_true("the logins", PATIENCE, || phones_log_in(&proxy) == [0; 3]);
 }
 
-/// A password backend that hangs: the logins of people get no answer, and everything else does.
+/// A password backend that hangs: the logins of people get no answer, but all other requests do.
 struct HangsAtLogins;
 
 impl Script for HangsAtLogins {
@@ -145,7 +145,7 @@ fn a_server_whose_backend_hangs_is_skipped_when_another_accepts_a_login_that_has
 
 /// The forwarder stands for a Service of Kubernetes, whose open connections stay with a pod that it has dropped.
 #[test]
-fn the_second_try_of_a_good_password_avoids_the_connections_to_an_empty_pod() {
+fn the_retry_of_a_known_good_password_avoids_the_connections_to_an_empty_pod() {
     let full = slapd(Settings::default());
     let empty = slapd(Settings { is_empty: true, ..Settings::default() });
     let service = Forwarder::start(full.endpoint().socket_address());

@@ -15,7 +15,7 @@ pub(crate) enum Front {
     Haproxy,
 }
 
-/// It has the proxy's default times and thresholds, ends the sessions of a server that is down, and
+/// HAProxy is configured with the proxy's default times and thresholds, ends the sessions of a server that is down, and
 /// has the second server as a `backup`. The site needs TLS.
 pub(crate) fn start(site: &Site<'_>) -> (Process, Endpoint) {
     let (address, name) = (ports::free_address(), site.server_name());

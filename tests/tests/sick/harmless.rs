@@ -85,7 +85,7 @@ fn a_complete_replica_may_hide_its_context_csn_or_keep_it_in_a_subentry() {
     for settings in [Settings { has_sync_subentry: true, ..replica.clone() }, Settings { access: hides, ..replica }] {
         let replica = Slapd::start(&settings);
         wait::until_true("the copy", PATIENCE, || login(&replica.endpoint(), &dn, RIGHT) == 0);
-        // It writes its contextCSN when the first copy is complete, and begins the second after that.
+        // The replica writes its contextCSN when the first copy is complete, and begins the second after that.
         let copies = || provider.logged("SRCH attr=* +");
         let before = copies();
         wait::until_true("the next copy", PATIENCE, || copies() > before);
@@ -111,7 +111,7 @@ fn a_slow_search_is_not_cut_while_the_server_answers_checks() {
 }
 
 #[test]
-fn a_login_outlasts_the_only_server_taking_no_new_connections() {
+fn a_logged_in_client_stays_connected_while_the_only_server_refuses_new_connections() {
     let server = slapd(Settings::default());
     let clock = slapd(Settings::default());
     let forwarder = Forwarder::start(server.endpoint().socket_address());
@@ -125,7 +125,7 @@ fn a_login_outlasts_the_only_server_taking_no_new_connections() {
 }
 
 #[test]
-fn no_client_makes_a_server_sick_by_its_choice_of_names() {
+fn no_client_can_get_a_server_marked_as_degraded_by_its_choice_of_names() {
     let first = slapd(Settings::default());
     let second = slapd(Settings::default());
     let front = Front::before(first.endpoint(), Arc::new(RefersAbroad));
@@ -139,7 +139,7 @@ fn no_client_makes_a_server_sick_by_its_choice_of_names() {
     assert!(!is_sick(&proxy), "{}", proxy.log());
 }
 
-/// slapd itself refers no bind.
+/// slapd itself never answers a bind with a referral.
 struct RefersAbroad;
 
 impl Script for RefersAbroad {
@@ -156,7 +156,7 @@ impl Script for RefersAbroad {
 const STEADY: &str = "healthCheck: {intervalSeconds: 3}";
 
 #[test]
-fn the_reader_account_does_not_log_in_for_each_check() {
+fn the_service_account_does_not_log_in_for_each_check() {
     let server = slapd(Settings::default());
     let scratch = Scratch::new("reader");
     let _proxy =
@@ -177,7 +177,7 @@ fn no_connection_is_kept_to_a_server_that_only_seemed_far_away() {
 }
 
 #[test]
-fn the_restart_of_a_distant_server_does_not_make_the_reader_account_log_in_again_and_again() {
+fn the_restart_of_a_distant_server_does_not_make_the_service_account_log_in_repeatedly() {
     let server = slapd(Settings::default());
     let scratch = Scratch::new("reader");
     let front = Front::before(server.endpoint(), Arc::new(Sluggish(AtomicBool::new(true))));
@@ -191,7 +191,7 @@ fn the_restart_of_a_distant_server_does_not_make_the_reader_account_log_in_again
     std::thread::sleep(std::time::Duration::from_secs(3));
     forwarder.set(State::Refused);
     forwarder.set(State::Open);
-    // Only three checks, so that the test ends well before the next survey, which logs in too.
+    // Only three checks, so that the test ends well before the next policy discovery, which logs in too.
     let checks = || server.logged("SRCH attr=supportedControl");
     let earlier = checks();
     wait::until_true("three checks", PATIENCE, || checks() >= earlier + 3);

@@ -30,7 +30,7 @@ fn a_login_waits_for_a_primary_that_pauses_before_the_service_account_is_checked
 }
 
 #[test]
-fn a_stalled_server_outranks_an_empty_one_of_any_priority() {
+fn a_stalled_server_is_preferred_to_an_empty_one_of_any_priority() {
     let complete = Server::slapd();
     let mut empty = Server::slapd();
     empty.empty();

@@ -1,4 +1,4 @@
-//! Clients that stay connected follow the servers, and do not hold up a stop.
+//! Clients that stay connected move to the right server, and do not delay a shutdown.
 
 use bindproxy_tests::forwarder::State;
 use bindproxy_tests::ldap::Connection;
@@ -22,7 +22,7 @@ fn codes_to_end(client: &mut Connection) -> Vec<(u32, u32)> {
 }
 
 #[test]
-fn a_pool_is_cut_off_from_a_frozen_server_beside_a_healthy_one() {
+fn a_pool_is_disconnected_from_a_frozen_server_if_another_server_is_healthy() {
     for sharing in ["mode: Off", "mode: SameCredentials, connections: 1, afterMilliseconds: 0"] {
         let server = slapd(Settings::default());
         let other = slapd(Settings::default());
@@ -46,7 +46,7 @@ fn a_pool_is_cut_off_from_a_frozen_server_beside_a_healthy_one() {
 }
 
 #[test]
-fn a_pool_outlasts_a_long_pause_of_the_only_server() {
+fn a_pool_stays_connected_through_a_long_pause_of_the_only_server() {
     for sharing in ["mode: Off", "mode: SameCredentials, connections: 1, afterMilliseconds: 0"] {
         let server = slapd(Settings::default());
         let clock = slapd(Settings::default());
@@ -67,7 +67,7 @@ fn a_pool_outlasts_a_long_pause_of_the_only_server() {
 }
 
 #[test]
-fn idle_logins_stay_at_a_server_that_takes_no_new_connections_although_another_does() {
+fn idle_sessions_stay_at_a_server_that_refuses_new_connections_even_if_another_accepts_them() {
     let first = Server::slapd();
     let second = Server::slapd();
     let mut servers = [first, second];
@@ -76,14 +76,15 @@ fn idle_logins_stay_at_a_server_that_takes_no_new_connections_although_another_d
     let mut pool = [(); 8].map(|()| crowd::log_in(&proxy.endpoint(), &dn, RIGHT));
     let Server::Slapd(first) = &site.servers[0] else { panic!("not a slapd") };
     site.forwarders[0].set(State::Full);
-    // The third test comes after about 20 s, and 5 s after the clients would have been sent away.
+    // The third test of an open connection comes after about 20 s, which is 5 s after the clients would have been
+    // disconnected.
     wait::until_true("three tests of an open connection", 3 * PATIENCE, || first.logged("SRCH attr=1.1") >= 3);
     assert_eq!(proxy.metric("bindproxy_upstream_up", &[("upstream", "ldap0")]), 0.0);
     assert!(pool.iter_mut().all(|client| client.who_am_i() == format!("dn:{dn}")));
 }
 
 #[test]
-fn a_reset_of_all_connections_costs_one_login() {
+fn a_reset_of_all_connections_fails_at_most_one_login() {
     let first = Server::slapd();
     let second = Server::slapd();
     let mut servers = [first, second];
@@ -97,7 +98,7 @@ fn a_reset_of_all_connections_costs_one_login() {
 }
 
 #[test]
-fn clients_that_stay_return_to_the_better_priority() {
+fn connected_clients_return_to_the_server_with_the_better_priority() {
     let first = slapd(Settings::default());
     let second = slapd(Settings::default());
     let mut servers = [first, second].map(Server::Slapd);
@@ -118,7 +119,7 @@ fn clients_that_stay_return_to_the_better_priority() {
 }
 
 #[test]
-fn a_search_that_never_ends_is_ended_at_a_stop() {
+fn a_persistent_search_is_ended_at_shutdown() {
     const SYNC_REQUEST: &str = "1.3.6.1.4.1.4203.1.9.1.1";
     let server = slapd(Settings { provides_sync: true, ..Settings::default() });
     server.add_user("first-change", RIGHT);

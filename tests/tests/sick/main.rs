@@ -1,5 +1,5 @@
-//! While one server is well, every client is served again within 30 s, however the others fail. And failover makes no
-//! request fail that succeeds directly.
+//! While one server is healthy, every client is served again within 30 s, however the others fail. Failover never fails
+//! a request that would succeed without the proxy.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 

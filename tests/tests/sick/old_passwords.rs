@@ -23,7 +23,7 @@ use crate::server::{RIGHT, entries};
 use crate::site::with_reader;
 
 const BRISK_TRIES: &str = "firstTTLSeconds: 1";
-/// What slapd answers for this password is what it answers while saslauthd is down.
+/// With this stored password, slapd answers as it does while saslauthd is down.
 const BACKEND_DOWN: &str = "{SASL}nobody@answers";
 
 const CHANGED: &str = "20200101000000Z";
@@ -87,7 +87,7 @@ impl Site {
         site
     }
 
-    /// No attribute shows the change, as none shows an outage.
+    /// No attribute shows the password change, just as none shows an outage.
     fn set_passwords(&self, password: &str) {
         let changes: [(Change, &str, &[&[u8]]); 2] = [
             (Change::Replace, "userPassword", &[password.as_bytes()]),
@@ -101,7 +101,7 @@ impl Site {
         }
     }
 
-    /// Everybody logs in once, at another member in each round.
+    /// Each user logs in once, at a different member in each round.
     fn round(&self, number: usize) -> Vec<u32> {
         let fronts: Vec<Endpoint> = self.members.iter().map(Proxy::endpoint).collect();
         self.people.iter().zip(number..).map(|(dn, place)| login(&fronts[place % fronts.len()], dn, RIGHT)).collect()
@@ -171,10 +171,11 @@ fn phones_whose_passwords_are_reset_at_once_cause_three_failures_at_most() {
     });
 }
 
-/// The outage shows at one member. Half of the people return to one of the previous release, which also owns some names.
+/// One member sees the outage. Half of the users then return to a member of the previous release, which also
+/// coordinates some names.
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn one_extra_try_that_succeeds_lets_everybody_in_at_all_members() {
+fn one_successful_extra_attempt_lets_all_users_log_in_at_all_members() {
     let previous = releases::previous().binary();
     let site = Site::of_programs(1, &[binary(), binary(), previous], 40, BRISK_TRIES, false);
     let fronts: Vec<Endpoint> = site.members.iter().map(Proxy::endpoint).collect();
@@ -201,7 +202,7 @@ fn the_records_of_accounts_do_not_prolong_an_outage() {
 }
 
 #[test]
-fn a_restart_after_the_repair_does_not_keep_the_victims_of_an_outage_out() {
+fn after_a_restart_the_users_affected_by_a_repaired_outage_can_log_in() {
     let kill: fn(&mut Site) = |site| {
         wait::until_true("the saved failures", 8 * PATIENCE, || site.saved_repeated_failures() >= site.people.len());
         site.members[0].crash_and_restart();
@@ -249,7 +250,7 @@ fn at_full_length_no_phone_causes_more_than_three_failures_through_restarts() {
                 scope.spawn(move || {
                     let mut site = Site::start(1, members, phones, "firstTTLSeconds: 10", false);
                     site.set_passwords("new");
-                    // The first restart comes while most phones still have their extra try.
+                    // The first restart comes while most phones still have their extra attempt.
                     site.refused_rounds(4, Duration::from_secs(5));
                     for _ in 0..restarts {
                         site.restart();

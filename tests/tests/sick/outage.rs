@@ -15,7 +15,7 @@ use crate::site::Site;
 const CLIENTS: usize = 1_000;
 const BETWEEN_LOGINS: Duration = Duration::from_secs(5);
 
-/// Returns the most open files and the most resident bytes of the proxy in so many seconds.
+/// Returns the proxy's peak number of open files and peak resident bytes during the given number of seconds.
 fn peak(proxy: &Proxy, seconds: u32) -> (usize, u64) {
     (0..4 * seconds).fold((0, 0), |(files, bytes), _| {
         sleep(Duration::from_millis(250));
@@ -26,7 +26,7 @@ fn peak(proxy: &Proxy, seconds: u32) -> (usize, u64) {
 
 #[test]
 #[ignore = "a measurement of three minutes"]
-fn a_long_silence_of_all_servers_piles_nothing_up() {
+fn a_long_silence_of_all_servers_does_not_accumulate_sockets_or_memory() {
     let mut servers = [Server::slapd(), Server::slapd()];
     let site = Site::new(&mut servers, true);
     let (proxy, clock) = (site.by_upstreams().start(), Stopwatch::start());

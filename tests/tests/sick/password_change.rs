@@ -41,7 +41,7 @@ impl Script for Filter {
     }
 }
 
-/// The owner tries the new password before and after the proxy has lost sight of the change.
+/// The user tries the new password before and after the proxy has stopped waiting for the change.
 fn new_password_works_afterwards(change: impl Fn(&str) -> Vec<u8>, client_waits: bool, old_password_is_retried: usize) {
     let server = slapd(Settings::default());
     let filter = Arc::new(Filter::default());

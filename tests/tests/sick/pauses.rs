@@ -1,4 +1,4 @@
-//! A server that pauses, is slow or restarts fails no login that it would serve directly.
+//! A server that pauses, is slow, or restarts fails no login that it would serve without the proxy.
 
 use std::thread::{self, sleep};
 use std::time::Duration;
@@ -56,7 +56,7 @@ fn a_primary_that_stalls_loses_no_writer_to_its_read_only_standby() {
 }
 
 #[test]
-fn a_primary_that_stalls_has_the_same_head_start_by_its_srv_record() {
+fn a_stalled_primary_from_an_srv_record_also_loses_no_writer_to_its_standby() {
     stall_beside_standby(|site| {
         let (configuration, names) = site.by_srv();
         (configuration, Some(names))
@@ -90,7 +90,7 @@ fn stall_beside_standby(configure: fn(&Site<'_>) -> (Configuration, Option<Names
     assert_eq!(site.servers[1].binds().iter().sum::<usize>(), 0, "logins at the standby");
 }
 
-/// A fraction of this wait would be longer than the test's patience.
+/// Even a fraction of this request timeout would exceed the test's timeout.
 #[test]
 fn a_long_request_timeout_does_not_keep_logins_from_the_standby() {
     let primary = Server::slapd();
@@ -105,7 +105,7 @@ fn a_long_request_timeout_does_not_keep_logins_from_the_standby() {
 }
 
 #[test]
-fn a_rush_of_logins_gets_in_at_a_server_that_takes_longer_than_the_connect_timeout() {
+fn a_burst_of_logins_succeeds_at_a_server_that_takes_longer_than_the_connect_timeout() {
     let mut servers = [Server::slapd()];
     let site = Site::new(&mut servers, true);
     let proxy = site.by_upstreams().section("upstreamPolicy", LONG_WAIT).start();
@@ -148,7 +148,7 @@ fn logins_wait_for_a_primary_that_pauses_rather_than_fail_at_an_empty_standby() 
 }
 
 #[test]
-fn after_a_long_silence_logins_fail_without_an_attempt_until_the_server_is_back() {
+fn after_a_long_silence_logins_fail_without_connecting_until_the_server_is_back() {
     let mut servers = [Server::slapd()];
     let site = Site::new(&mut servers, true);
     let address = ports::free_address();

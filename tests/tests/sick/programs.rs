@@ -15,7 +15,7 @@ const JAVA: &str = "/usr/bin/java";
 
 pub(crate) struct Program {
     name: &'static str,
-    /// What it logs when a look-up has succeeded.
+    /// The text that the program logs when a lookup has succeeded.
     success: &'static str,
     child: Child,
     log: Lines<BufReader<ChildStderr>>,
@@ -38,7 +38,7 @@ impl Program {
         );
         let table = format!("ldap:{}", files.write("table.cf", settings).display());
         let mut command = Command::new(POSTMAP);
-        // It buffers its results until it ends, but not its log.
+        // The program buffers its results until it ends, but not its log.
         command.arg("-vc").arg(files.path()).args(["-q", "-", &table]);
         Self::start("postmap", "dict_ldap_lookup: Search returned x", &mut command, files)
     }
@@ -60,7 +60,7 @@ impl Program {
 
     /// Makes one look-up. An error has the program's last warnings.
     pub(crate) fn look_up(&mut self) -> Result<(), String> {
-        // If it has ended, so has its log.
+        // Ignore a write error: if the program has exited, its log has ended too.
         let _ = self.child.stdin.as_mut().unwrap().write_all(b"x\n");
         let mut warnings = Vec::new();
         for line in self.log.by_ref().map_while(Result::ok) {

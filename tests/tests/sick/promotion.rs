@@ -84,7 +84,7 @@ fn a_standby_that_is_down_prompts_no_advice_to_set_the_lockout_policy() {
     running.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
     standby.stop();
     running.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "standby")], 0.0);
-    // A reload starts the survey that is otherwise due once a minute.
+    // A reload starts the policy discovery that is otherwise due once a minute.
     running.reconfigure(&both.clone().section("cache", "ttlSeconds: 901"));
     for proxy in [running, both.start()] {
         wait::until_true("the survey", PATIENCE, || proxy.log().contains("the state of accounts cannot be read"));

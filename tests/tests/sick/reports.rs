@@ -1,4 +1,4 @@
-//! The log, `status` and `check --connect` say what was seen, and a remedy only if it fits.
+//! The log, `status`, and `check --connect` report what was observed, and suggest a fix only if it applies.
 
 use std::io;
 use std::process::Command;
@@ -42,7 +42,7 @@ impl Script for SlowServiceLogin {
 }
 
 #[test]
-fn check_gives_the_survey_as_much_time_as_the_proxy_does() {
+fn check_gives_policy_discovery_as_much_time_as_the_proxy_does() {
     let server = slapd(Settings::default());
     let scratch = Scratch::new("reports");
     let front = Front::before(server.endpoint(), Arc::new(SlowServiceLogin));
@@ -91,7 +91,7 @@ fn check_is_silent_about_equal_servers_and_names_a_suffix_that_only_one_has() {
 }
 
 #[test]
-fn a_server_that_has_worked_is_not_blamed_on_the_settings_when_it_pauses_or_stops() {
+fn a_pause_or_stop_of_a_server_that_has_worked_is_not_blamed_on_the_settings() {
     for (has_tls, is_paused) in [(true, true), (false, true), (true, false)] {
         let mut servers = [Server::slapd()];
         let site = Site::new(&mut servers, has_tls);

@@ -1,6 +1,7 @@
-//! Stories that are drawn from a seed: two or three real servers, default settings, and one sickness after the other.
+//! Stories that are drawn from a seed: two or three real servers, default settings, and one server fault after the
+//! other.
 //!
-//! `make sick` plays new ones.
+//! `make sick` runs new seeds.
 
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,9 +19,9 @@ use crate::site::{ILLNESSES, Illness, Site, with_reader};
 
 /// Two checks make a server count as up again.
 const RECOVERY: Duration = Duration::from_secs(12);
-/// From the address of a failing device, the soft lockout promises only the second try.
+/// From the address of a failing device, soft lockout guarantees only that the user's second attempt succeeds.
 const OWNER: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
-/// What the manual allows an old password: its failure, and one for a bind whose answer was lost.
+/// The failures that the manual allows for an old password: the first one, and one for a bind whose answer was lost.
 const MAX_FAILURES: usize = 2;
 
 #[derive(Debug)]
@@ -31,7 +32,7 @@ struct Story {
     strategy: &'static str,
     sharing: &'static str,
     protection: Protection,
-    /// Each with the number of its server.
+    /// The faults, each with the number of its server.
     steps: Vec<(usize, Illness)>,
 }
 
@@ -58,7 +59,7 @@ pub(crate) fn asked(variable: &str) -> Option<u64> {
     Some(text.parse().unwrap_or_else(|_| panic!("{name} is {text:?}: write a whole number")))
 }
 
-/// Plays the `usual` seeds side by side with one step each, or whole stories for the time that is asked for.
+/// Runs the `usual` seeds concurrently with one step each, or whole stories for the requested time.
 fn promise_holds(test: &str, usual: &[u64], servers: usize, start: fn() -> Server) {
     let (watch, time) = (Stopwatch::start(), asked("MINUTES").map(|minutes| Duration::from_secs(minutes * 60)));
     let (next, broken) = (AtomicU64::new(asked("SEED").unwrap_or(0)), AtomicU64::new(0));

@@ -117,7 +117,7 @@ impl Server {
         }
     }
 
-    /// slapd becomes a proxy before a dead server. 389 DS refers its clients, as while it is initialised.
+    /// slapd becomes a proxy for a dead server. 389 DS refers its clients elsewhere, as it does during initialization.
     pub(crate) fn lose_database(&mut self) {
         match self {
             Self::Slapd(server) => server.lose_link(""),

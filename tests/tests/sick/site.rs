@@ -1,4 +1,4 @@
-//! Several servers that get sick one at a time. Each has a forwarder in front of it, which plays the network.
+//! Several servers that fail one at a time. Each has a forwarder in front of it, which simulates the network.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -20,7 +20,7 @@ use crate::server::{RIGHT, Server};
 pub(crate) const PROMISE: Duration = Duration::from_secs(30);
 /// How long all clients must keep being served after [`PROMISE`].
 const CALM: Duration = Duration::from_secs(5);
-/// Checks in a fifth of the time, for the tests that are not about the promise of 30 s.
+/// Health checks at a fifth of the default interval, for the tests that are not about the guarantee of 30 s.
 pub(crate) const BRISK: &str = "healthCheck: {intervalSeconds: 1}";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,9 +46,9 @@ pub(crate) struct Site<'a> {
     pub(crate) servers: &'a mut [Server],
     /// All have the same port.
     pub(crate) forwarders: Vec<Forwarder>,
-    /// The authorities of all servers. `None` without TLS.
+    /// The CAs of all servers. `None` without TLS.
     ca_file: Option<PathBuf>,
-    /// A server whose certificate comes from another authority.
+    /// A server whose certificate comes from another CA.
     untrusted_server: SocketAddr,
     pub(crate) scratch: Scratch,
 }
@@ -172,7 +172,7 @@ impl<'a> Site<'a> {
         forwarder.set(State::Open);
     }
 
-    /// Makes a server sick, and returns the time until all clients were served again.
+    /// Injects a fault at a server, and returns the time until all clients were served again.
     pub(crate) fn suffer(&mut self, number: usize, illness: Illness, clients: &Clients) -> Result<Duration, String> {
         let since = clients.now();
         self.infect(number, illness);
@@ -183,7 +183,7 @@ impl<'a> Site<'a> {
     }
 }
 
-/// Adds the reader account.
+/// Adds the service account.
 pub(crate) fn with_reader(configuration: Configuration, scratch: &Scratch) -> Configuration {
     let file = scratch.write("reader-password", RIGHT);
     configuration

@@ -14,7 +14,7 @@ pub(crate) fn empty_and_filled() -> [Slapd; 2] {
 }
 
 #[test]
-fn a_primary_with_an_empty_database_is_used_until_somebody_logs_in_below_that_one() {
+fn a_primary_with_one_empty_database_is_used_until_a_user_logs_in_below_that_suffix() {
     let [primary, standby] = empty_and_filled();
     let (proxy, dn) = (two(&primary.endpoint(), &standby).start(), Slapd::dn("person-0"));
     let search = request::search(GUEST, Scope::Base, &request::present("sn"), &["sn"], 0);

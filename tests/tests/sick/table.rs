@@ -1,4 +1,4 @@
-//! Each way to fail once, at the first of two servers and with default settings. `make sick-table` adds haproxy.
+//! Runs each kind of fault once, at the first of two servers and with default settings. `make sick-table` adds haproxy.
 
 use std::thread::{self, sleep};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::haproxy::{self, Front};
 use crate::server::Server;
 use crate::site::{ILLNESSES, Illness, Site};
 
-/// Just after the second check, which is the worst moment for both.
+/// Just after the second health check, which is the worst moment for both the proxy and haproxy.
 const ONSET: Duration = Duration::from_millis(5_500);
 
 type Start = fn() -> Server;
@@ -45,7 +45,7 @@ fn cases() -> Vec<(Start, Illness)> {
 }
 
 #[test]
-fn clients_are_served_again_whatever_the_first_server_has() {
+fn clients_are_served_again_after_every_kind_of_fault_at_the_first_server() {
     let outcomes =
         side_by_side(&cases(), |start, illness| Some((illness, served_again(Front::Bindproxy, start, illness).err()?)));
     let unserved: Vec<_> =

@@ -13,7 +13,7 @@ use crate::server::{RIGHT, slapd};
 use crate::site::BRISK;
 
 #[test]
-fn a_listener_that_refuses_sends_libldap_on_and_opens_again_by_itself() {
+fn a_listener_that_refuses_makes_libldap_try_the_next_address_and_reopens_by_itself() {
     let mut server = slapd(Settings::default());
     let other = slapd(Settings::default());
     let (address, dn) = (ports::free_address(), Slapd::dn("person-0"));

@@ -49,17 +49,17 @@ fn the_model_knows_that_a_second_change_can_reach_a_replica_while_its_answer_is_
 }
 
 #[test]
-fn explain_tells_of_a_password_that_is_held_back_in_the_millisecond_of_a_login() {
+fn explain_reports_a_password_that_is_throttled_in_the_same_millisecond_as_a_login() {
     run_without_limit(20_261_228_815_966, None).unwrap();
 }
 
 #[test]
-fn a_password_that_is_set_again_may_be_held_back_until_a_replica_has_caught_up() {
+fn a_password_that_is_set_again_may_be_throttled_until_a_replica_has_caught_up() {
     run_without_limit(20_261_229_089_740, None).unwrap();
 }
 
 #[test]
-fn a_member_repeats_that_it_holds_a_password_back_before_the_first_client_is_told() {
+fn a_member_repeats_a_throttling_decision_even_before_the_first_client_has_its_answer() {
     run_without_limit(20_261_229_615_743, None).unwrap();
 }
 
@@ -71,29 +71,29 @@ fn guessing_is_limited_while_a_replica_lags_behind_a_change() {
 }
 
 #[test]
-fn a_phone_is_not_stopped_for_meeting_a_replica_that_lags_behind_a_change() {
+fn a_phone_is_not_blocked_for_reaching_a_replica_that_lags_behind_a_change() {
     run(20_261_230_804_706, None).unwrap();
 }
 
 #[test]
-fn nobody_is_stopped_for_failures_that_a_login_has_cleared_before_a_counter_showed_them() {
+fn no_source_is_blocked_for_failures_that_a_login_cleared_before_a_read_showed_them() {
     for seed in [20_261_230_826_170, 20_261_230_838_111] {
         run(seed, None).unwrap();
     }
 }
 
 #[test]
-fn the_model_keeps_the_binds_of_a_member_apart_when_a_partition_ends() {
+fn the_model_keeps_the_binds_of_a_member_serialized_when_a_partition_ends() {
     run(20_261_230_835_233, None).unwrap();
 }
 
 #[test]
-fn explain_knows_of_failures_whose_passwords_have_come_again_during_the_lock() {
+fn explain_knows_of_failures_whose_passwords_were_repeated_during_the_lockout() {
     run(20_261_230_844_781, None).unwrap();
 }
 
 #[test]
-fn explain_knows_of_logins_that_have_locked_their_account_all_at_once() {
+fn explain_knows_of_concurrent_logins_that_locked_their_account() {
     run(20_261_230_702_202, None).unwrap();
     for seed in [20_261_230_900_327, 20_261_230_900_347] {
         run_without_limit(seed, None).unwrap();
@@ -111,12 +111,12 @@ fn guesses_that_were_still_reading_the_account_of_an_unseen_name_are_not_overtak
 }
 
 #[test]
-fn a_refusal_for_a_lock_that_ends_before_the_read_holds_for_its_ttl() {
+fn a_rejection_for_a_lockout_that_ends_before_the_read_is_cached_for_its_ttl() {
     run(20_261_231_404_406, None).unwrap();
 }
 
 #[test]
-fn a_failure_from_before_a_change_is_not_taken_for_a_password_that_is_held_back() {
+fn a_failure_from_before_a_change_is_not_mistaken_for_a_throttled_password() {
     run(20_261_230_876_533, None).unwrap();
 }
 
@@ -126,24 +126,24 @@ fn a_former_password_is_tried_after_its_ttl_if_a_change_did_not_show() {
 }
 
 #[test]
-fn a_password_that_has_logged_in_without_a_read_is_not_good_after_a_change() {
+fn a_password_that_logged_in_without_a_read_is_not_known_good_after_a_change() {
     run(20_261_231_009_854, None).unwrap();
 }
 
 #[test]
-fn a_former_password_is_not_good_while_its_account_cannot_be_read() {
+fn a_former_password_is_not_known_good_while_its_account_cannot_be_read() {
     run(20_261_231_055_758, None).unwrap();
 }
 
 #[test]
-fn a_guess_that_is_held_back_from_a_locked_account_is_not_checked() {
+fn a_throttled_guess_at_a_locked_account_does_not_count_as_checked() {
     for seed in [20_261_231_083_242, 20_270_104_002_088] {
         run(seed, None).unwrap();
     }
 }
 
 #[test]
-fn the_right_password_alone_stops_nobody_after_a_lock_has_ended() {
+fn the_correct_password_alone_blocks_no_source_after_a_lockout_has_ended() {
     run(20_261_231_087_109, None).unwrap();
 }
 
@@ -153,7 +153,7 @@ fn the_model_knows_that_no_read_shows_the_reset_of_an_empty_counter() {
 }
 
 #[test]
-fn the_model_knows_that_a_password_which_is_set_again_is_stale_under_the_name_where_it_has_failed() {
+fn the_model_knows_that_a_restored_password_is_stale_under_the_name_where_it_failed() {
     run(20_261_231_175_419, None).unwrap();
 }
 
@@ -178,7 +178,7 @@ fn the_latest_login_is_not_throttled_at_a_replica_that_has_no_change_yet() {
 }
 
 #[test]
-fn the_failure_of_an_old_phone_does_not_excuse_a_later_lock() {
+fn the_failure_of_a_phone_with_an_old_password_does_not_excuse_a_later_lockout() {
     // Few seeds have a change during the guesses, and this is the first of them.
     let found = (148..548).find_map(|seed| run_without_limit(seed, Some(Fault::OldPhoneEndsProtection)).err());
     assert!(found.unwrap().what.contains("locks the account"));
@@ -196,13 +196,13 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn no_other_fixed_seed_breaks_a_promise() {
+    fn guarantees_hold_for_the_remaining_fixed_seeds() {
         is_eventful(&run_other_seeds(400, |seed| run(seed, None)));
     }
 
     #[test]
     #[ignore = "tests the oracle, and is run by `make simulation`"]
-    fn faults_in_the_rules_for_accounts_are_found() {
+    fn injected_faults_in_the_rules_for_accounts_are_detected() {
         for fault in [
             Fault::NoTurns,
             Fault::EveryRefusalLooksCounted,
@@ -212,14 +212,14 @@ mod slow {
             Fault::SoftLockoutIsNotAsked,
             Fault::RestartIsNotTold,
         ] {
-            // A guesser who is soon stopped would rarely meet these.
+            // An attacker who is blocked early would rarely trigger these faults.
             must_be_found(fault, run_without_limit);
         }
     }
 
     #[test]
     #[ignore = "tests the oracle, and is run by `make simulation`"]
-    fn faults_in_the_limit_on_guessing_are_found() {
+    fn injected_faults_in_the_guess_limit_are_detected() {
         for fault in [Fault::NoLimit, Fault::NoExtraGuesses, Fault::SpraysAreNotCounted, Fault::ApplicationsAreNotNamed]
         {
             must_be_found(fault, run);

@@ -46,7 +46,7 @@ fn promises_hold_when_members_restart_from_their_state_files() {
 }
 
 #[test]
-fn binds_at_members_that_hash_with_different_keys_do_not_give_way_to_each_other_for_ever() {
+fn binds_at_members_with_different_hashing_keys_do_not_wait_for_each_other_forever() {
     run_with_state_files(20_261_230_518_961, None).unwrap();
 }
 
@@ -56,12 +56,12 @@ fn a_late_answer_under_one_key_does_not_remove_a_newer_failure_under_the_other()
 }
 
 #[test]
-fn a_fact_may_be_late_just_after_a_partition_although_a_queue_has_overflowed_since() {
+fn gossip_may_be_late_just_after_a_partition_even_if_a_queue_has_overflowed_since() {
     run(25_357, None).unwrap();
 }
 
 #[test]
-fn no_bind_waits_at_the_owner_for_an_attempt_that_its_own_member_knows_to_be_void() {
+fn no_bind_waits_at_the_coordinator_for_an_attempt_that_its_member_knows_is_outdated() {
     run(20_261_226_907_794, None).unwrap();
 }
 
@@ -71,22 +71,22 @@ fn no_bind_joins_an_attempt_from_before_a_purge_although_its_password_has_succee
 }
 
 #[test]
-fn no_bind_gets_a_void_answer_by_way_of_an_equal_bind_that_has_waited_at_the_owner_since_before_the_purge() {
+fn no_bind_gets_an_outdated_answer_via_a_bind_waiting_at_the_coordinator_before_a_purge() {
     run(20_261_229_635_427, None).unwrap();
 }
 
 #[test]
-fn an_owner_is_not_skipped_because_a_bind_has_ended_before_its_reply() {
+fn a_coordinator_is_not_skipped_because_a_bind_has_ended_before_its_reply() {
     run(20_261_229_649_453, None).unwrap();
 }
 
 #[test]
-fn each_member_may_try_a_password_while_its_owner_and_the_next_in_line_are_both_silent() {
+fn each_member_may_try_a_password_while_its_coordinator_and_the_next_one_are_both_silent() {
     run(20_261_230_029_768, None).unwrap();
 }
 
 #[test]
-fn a_change_through_a_member_without_the_new_key_voids_the_failures_under_that_key() {
+fn a_change_through_a_member_without_the_new_key_invalidates_the_failures_under_that_key() {
     run(20_261_230_031_875, None).unwrap();
 }
 
@@ -96,7 +96,7 @@ fn a_member_may_join_by_copying_from_one_that_is_not_yet_ready() {
 }
 
 #[test]
-fn a_member_may_join_by_copying_from_one_that_ends() {
+fn a_member_may_join_by_copying_from_one_that_then_exits() {
     run(20_261_227_029_300, None).unwrap();
 }
 
@@ -116,29 +116,29 @@ fn members_converge_although_their_first_anti_entropy_rounds_miss_each_other() {
 }
 
 #[test]
-fn a_password_may_be_tried_twice_when_its_silent_owner_is_given_up() {
+fn a_password_may_be_tried_twice_when_its_silent_coordinator_is_given_up() {
     run(20_261_231_083_421, None).unwrap();
 }
 
 #[test]
-fn the_echo_of_a_forgotten_failure_is_no_slow_gossip() {
+fn a_duplicate_message_about_a_cleared_failure_does_not_count_as_slow_gossip() {
     run(20_261_231_103_021, None).unwrap();
 }
 
 #[test]
-fn an_extra_try_at_one_member_is_no_disagreement() {
+fn an_extra_attempt_at_one_member_does_not_count_as_a_disagreement() {
     for seed in [20_261_231_414_106, 20_261_231_004_345] {
         run_with_state_files(seed, None).unwrap();
     }
 }
 
 #[test]
-fn a_repair_may_wait_behind_a_comparison_with_a_silent_member() {
+fn a_repair_may_wait_behind_an_anti_entropy_comparison_with_a_silent_member() {
     run_with_state_files(20_261_231_414_077, None).unwrap();
 }
 
 #[test]
-fn facts_that_were_dropped_from_the_answer_to_a_comparison_are_repaired() {
+fn facts_that_were_dropped_from_an_anti_entropy_reply_are_repaired() {
     run_with_state_files(20_261_231_428_308, None).unwrap();
 }
 
@@ -169,17 +169,17 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn no_other_fixed_seed_breaks_a_promise() {
+    fn guarantees_hold_for_the_remaining_fixed_seeds() {
         is_eventful(&run_other_seeds(5_000, |seed| run(seed, None)));
     }
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn no_other_fixed_seed_with_state_files_breaks_a_promise() {
+    fn guarantees_hold_for_the_remaining_fixed_seeds_with_state_files() {
         has_restarts(&run_other_seeds(500, |seed| run_with_state_files(seed, None)));
     }
 
-    /// Tries seeds until one fails, for a fault that is built in.
+    /// Tries seeds until one detects the injected fault.
     fn is_found(fault: Fault, run: fn(u64, Option<Fault>) -> Result<Report, Violation>) {
         let found = (0..2_000).find_map(|seed| run(seed, Some(fault)).err());
         let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));
@@ -188,7 +188,7 @@ mod slow {
 
     #[test]
     #[ignore = "tests the oracle, and is run by `make simulation`"]
-    fn faults_that_are_built_in_are_found() {
+    fn injected_faults_are_detected() {
         for fault in [
             Fault::LivesStartAnew,
             Fault::InvalidationsAreLost,

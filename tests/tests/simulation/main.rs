@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bindproxy_tests::simulation::{Report, Violation};
 
-/// What a test machine has at least.
+/// The minimum number of cores of a test machine.
 const THREADS: usize = 2;
 const FIRST_SEEDS: u64 = 50;
 /// Fewer runs may lack a rare event.

@@ -1,4 +1,4 @@
-//! Members that remember the answers to searches.
+//! Members that cache the answers to searches.
 
 use bindproxy_tests::simulation::searches::{Fault, run};
 
@@ -15,7 +15,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn no_other_fixed_seed_breaks_a_promise() {
+    fn guarantees_hold_for_the_remaining_fixed_seeds() {
         let sum = run_other_seeds(FIRST_SEEDS + EVENTFUL_SEEDS, |seed| run(seed, None));
         // Runs in which nothing of interest happens would prove nothing.
         let counts = [sum.cached_elsewhere, sum.late, sum.waited, sum.acknowledged, sum.repaired];
@@ -24,7 +24,7 @@ mod slow {
 
     #[test]
     #[ignore = "tests the oracle, and is run by `make simulation`"]
-    fn faults_in_the_rules_for_searches_are_found() {
+    fn injected_faults_in_the_rules_for_searches_are_detected() {
         for fault in [
             Fault::WritesAreNotTold,
             Fault::MissedWritesAreNotRepeated,

@@ -34,23 +34,23 @@ fn promises_hold_at_a_single_pod_for_every_seed() {
 }
 
 #[test]
-fn a_change_of_the_key_allows_no_second_purge_of_the_other_passwords() {
+fn a_key_rotation_allows_no_second_purge_of_the_other_passwords() {
     run(150_998, None).unwrap();
 }
 
 #[test]
-fn a_bind_that_waited_through_a_change_of_the_key_joins_an_attempt_under_the_new_one() {
+fn a_bind_that_waited_through_a_key_rotation_joins_an_attempt_under_the_new_key() {
     run(1_204, None).unwrap();
     run(3_312, None).unwrap();
 }
 
 #[test]
-fn a_bind_that_waited_through_a_change_of_the_key_knows_the_failures_under_the_new_one() {
+fn a_bind_that_waited_through_a_key_rotation_sees_the_failures_under_the_new_key() {
     run(3_044, None).unwrap();
 }
 
 #[test]
-fn an_answer_that_comes_after_a_change_of_the_key_counts_under_the_new_one() {
+fn an_answer_that_arrives_after_a_key_rotation_counts_under_the_new_key() {
     run(5_825, None).unwrap();
 }
 
@@ -76,12 +76,12 @@ fn a_failure_that_is_known_under_the_other_key_does_not_double_its_ttl() {
 }
 
 #[test]
-fn a_later_success_does_not_let_one_from_before_a_purge_count() {
+fn a_later_success_does_not_make_a_success_from_before_a_purge_count() {
     run(20_261_229_029_635, None).unwrap();
 }
 
 #[test]
-fn either_of_two_passwords_that_succeed_in_one_millisecond_may_be_the_last_good_one() {
+fn either_of_two_passwords_that_succeed_in_one_millisecond_may_be_the_last_known_good() {
     run(20_261_231_415_285, None).unwrap();
 }
 
@@ -97,13 +97,13 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn no_other_fixed_seed_breaks_a_promise() {
+    fn guarantees_hold_for_the_remaining_fixed_seeds() {
         is_eventful(&run_unless_seeds_are_chosen(QUICK_SEEDS..2_000, |seed| run(seed, None)));
     }
 
     #[test]
     #[ignore = "tests the oracle, and is run by `make simulation`"]
-    fn faults_that_are_built_in_are_found() {
+    fn injected_faults_are_detected() {
         for fault in [
             Fault::TtlsDoNotGrow,
             Fault::ReplicasAreBelieved,

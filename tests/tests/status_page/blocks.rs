@@ -1,4 +1,4 @@
-//! What the page says about a block, also after a restart and after a clear.
+//! What the page says about a block, including after a restart and after the help desk clears it.
 
 use bindproxy_tests::browser::TAB;
 use bindproxy_tests::guessing::{GUESSER, RIGHT, assert_stopped, guess, login_from, try_twice};
@@ -10,7 +10,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use crate::desk::{Desk, LOGIN, fetch, site};
 
 #[test]
-fn a_restart_hides_no_block_and_the_devices_say_since_when_they_count() {
+fn a_restart_hides_no_block_and_the_device_list_says_when_its_counts_began() {
     let (site, alice) = site();
     site.set_policy(&[("pwdLockoutDuration", "86400")]);
     let files = Scratch::new("restart");
@@ -36,7 +36,7 @@ fn a_restart_hides_no_block_and_the_devices_say_since_when_they_count() {
 }
 
 #[test]
-fn the_result_of_a_clear_agrees_with_the_next_login_and_a_reload_clears_nothing() {
+fn the_result_of_clearing_agrees_with_the_next_login_and_a_page_reload_clears_nothing() {
     let (site, alice) = site();
     let desk = Desk::open(site.soft_lockout(""), "");
     let front = desk.proxy.endpoint();
@@ -63,7 +63,7 @@ fn the_result_of_a_clear_agrees_with_the_next_login_and_a_reload_clears_nothing(
 }
 
 #[test]
-fn a_form_that_is_sent_again_has_one_effect_and_one_result() {
+fn a_resubmitted_form_takes_effect_once_and_shows_the_same_result() {
     let (site, alice) = site();
     let desk = Desk::open(site.soft_lockout(""), "");
     guess(&desk.proxy.endpoint(), &alice, 0..40);
@@ -85,7 +85,7 @@ fn a_form_that_is_sent_again_has_one_effect_and_one_result() {
 }
 
 #[test]
-fn a_clear_after_the_end_of_the_session_is_not_dropped_silently() {
+fn a_clear_request_after_the_session_has_ended_is_not_dropped_silently() {
     let (site, alice) = site();
     let desk = Desk::open(site.soft_lockout(""), LOGIN);
     guess(&desk.proxy.endpoint(), &alice, 0..40);

@@ -27,7 +27,7 @@ pub(crate) fn site() -> (Site, String) {
 }
 
 impl Desk {
-    /// `fields` are further ones of `statusPage`.
+    /// `fields` are additional fields of `statusPage`.
     pub(crate) fn open(configuration: Configuration, fields: &str) -> Self {
         let address = ports::free_address();
         let proxy = guessing::start(&configuration.section("statusPage", &format!("address: '{address}', {fields}")));

@@ -41,7 +41,7 @@ fn typos_hide_neither_the_phone_nor_that_the_user_can_log_in() {
 }
 
 #[test]
-fn a_password_that_was_tried_before_it_was_set_is_no_device() {
+fn a_password_that_was_tried_before_it_was_set_is_not_reported_as_a_device() {
     let (site, _) = site();
     let desk = Desk::open(reading(&site.slapd), "");
     let front = desk.proxy.endpoint();
@@ -71,9 +71,10 @@ fn a_password_that_was_tried_before_it_was_set_is_no_device() {
 }
 
 #[test]
-fn a_lockout_by_bypassing_failures_and_a_phone_names_both() {
+fn a_lockout_caused_by_a_phone_and_by_failures_that_bypass_the_proxy_names_both_causes() {
     let (site, _) = site();
-    // If shadow mode forwards the password of the last login eight times at once, no read shows the count before.
+    // If shadow mode forwards the password of the last login eight times at once, no read shows the earlier failure
+    // count.
     let cases = [(false, 1), (false, 8), (true, 1), (true, 8)];
     for (mode, cases) in [("Enforce", &cases[..]), ("Shadow", &cases[..3])] {
         let desk = Desk::open(reading(&site.slapd).section("cache", &format!("mode: {mode}")), "");

@@ -6,7 +6,7 @@ use bindproxy_tests::stale_device::login;
 use crate::Fixture;
 
 #[test]
-fn a_viewer_who_has_signed_in_sees_both_numbers_and_the_places() {
+fn a_signed_in_viewer_sees_both_failure_counts_and_the_other_places_to_check() {
     let fixture = Fixture::open("elsewhere");
     let browser = Browser::start();
     let dn = fixture.slapd.add_user_with("amoreau", "right", &[("displayName", "Alice Moreau")]);

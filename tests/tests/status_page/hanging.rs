@@ -16,7 +16,7 @@ use crate::desk::{Desk, LOGIN, fetch, site};
 const NO_CHECKS: &str = "healthCheck: {enabled: false}";
 
 #[test]
-fn every_page_names_the_cause_also_on_a_phone() {
+fn every_page_names_the_hanging_directory_even_on_a_phone_screen() {
     let (site, _) = site();
     let configuration = Configuration::in_front_of(&site.slapd.endpoint()).section("directory", "");
     let desk = Desk::open(configuration.section("upstreamPolicy", NO_CHECKS), LOGIN);

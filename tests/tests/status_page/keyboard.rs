@@ -6,13 +6,13 @@ use bindproxy_tests::stale_device::login;
 use crate::{Fixture, OLD_PASSWORD};
 
 #[test]
-fn sign_in_look_up_and_forget_with_the_keyboard_alone() {
+fn sign_in_lookup_and_flush_work_with_the_keyboard_alone() {
     let fixture = Fixture::open("keyboard");
     let browser = Browser::start();
     let long_name = fixture.slapd.add_user_with("long-keyboard", "right", &[("displayName", &"W".repeat(496))]);
     (0..3).for_each(|_| assert_eq!(login(&fixture.proxy.endpoint(), &long_name, OLD_PASSWORD), 49));
 
-    // A link in a ticket leads to the answer by way of the login.
+    // A link in a ticket leads to the answer after the sign-in.
     browser
         .open(&format!("data:text/html,<a autofocus href='{}'>ticket</a>", fixture.url("/status?name=alice-keyboard")));
     browser.wait_for_autofocus();

@@ -35,7 +35,7 @@ struct Fixture {
     slapd: &'static Slapd,
     proxy: Proxy,
     address: SocketAddr,
-    /// The DN of somebody whose device has an old password.
+    /// The DN of a user whose device has an old password.
     alice: String,
 }
 
@@ -45,7 +45,7 @@ impl Fixture {
         Self::with(name, "login: {viewers: \"(title=help desk)\", flushers: \"(title=administrator)\"}")
     }
 
-    /// `fields` are further ones of `statusPage`.
+    /// `fields` are additional fields of `statusPage`.
     fn with(name: &str, fields: &str) -> Self {
         let slapd = Slapd::shared();
         let address = ports::free_address();

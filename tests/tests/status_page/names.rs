@@ -7,7 +7,7 @@ use bindproxy_tests::guessing::RIGHT;
 use crate::desk::{Desk, LOGIN, site};
 
 #[test]
-fn a_user_who_matches_only_one_word_is_a_suggestion() {
+fn a_user_who_matches_only_one_word_is_only_suggested() {
     let (site, _) = site();
     let bob = site.add_account("bob");
     front::replace(&mut site.slapd.admin(), &bob, &[("cn", "Bob Stone")]);
@@ -20,7 +20,7 @@ fn a_user_who_matches_only_one_word_is_a_suggestion() {
 }
 
 #[test]
-fn an_invalid_value_gets_a_page() {
+fn an_invalid_value_gets_an_error_page() {
     let (site, _) = site();
     let desk = Desk::open(site.soft_lockout(""), "");
     for path in ["/status/report.csv?days=abc", "/status?name=a&name=b", "/status/login?again=x", "/status/logout"] {

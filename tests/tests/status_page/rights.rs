@@ -1,10 +1,10 @@
-//! What people may do on the page, tried without a browser that would help.
+//! What users may do on the page, tested with plain HTTP requests instead of a browser.
 
 use crate::visitor::Visitor;
 use crate::{Fixture, OLD_PASSWORD};
 
 #[test]
-fn only_some_may_read_and_only_some_may_forget() {
+fn reading_the_page_and_flushing_each_need_their_own_permission() {
     let fixture = Fixture::open("rights");
     let alice = ("name", "alice-rights");
 
@@ -45,7 +45,7 @@ fn a_sign_in_says_that_the_directory_is_down() {
 }
 
 #[test]
-fn a_wrong_password_costs_one_failure_and_strangers_cost_none() {
+fn an_incorrect_password_costs_one_failure_and_accounts_without_access_cost_none() {
     let fixture = Fixture::open("guesses");
     let [viewer, stranger] = ["viewer-guesses", "stranger-guesses"].map(bindproxy_tests::slapd::Slapd::dn);
     let visitor = Visitor::new(&fixture);

@@ -11,7 +11,7 @@ use crate::visitor::Visitor;
 /// The lock of an administrator, which is OpenLDAP's way to disable an account.
 const DISABLED: (Change, &str, &[&[u8]]) = (Change::Replace, "pwdAccountLockedTime", &[b"000001010000Z"]);
 
-/// Adds somebody who may flush. The password was set an hour ago, because slapd dates changes by the second.
+/// Adds a user who may flush. The password was set an hour ago, because slapd dates changes by the second.
 fn add_administrator(slapd: &Slapd, name: &str) -> String {
     slapd.add_user_with(name, "right", &[("title", "administrator"), ("pwdChangedTime", &time_after(-3_600))])
 }
@@ -37,7 +37,7 @@ fn disabling_the_account_ends_the_session() {
 }
 
 #[test]
-fn the_last_day_of_the_account_ends_the_session() {
+fn the_expiry_of_the_account_ends_the_session() {
     ends_the_session("ended", |slapd, dn| slapd.modify(dn, &[(Change::Replace, "pwdEndTime", &[b"20200101000000Z"])]));
 }
 

@@ -17,7 +17,7 @@ fn status(member: &Proxy, address: SocketAddr, cookies: &str) -> String {
 }
 
 #[test]
-fn every_member_rejects_a_signed_out_cookie_and_a_form_that_was_sent() {
+fn every_member_rejects_a_signed_out_cookie_and_an_already_submitted_form() {
     let (site, alice) = site();
     let files = Scratch::new("sign-out");
     let cluster = Cluster::new(&files.join("cluster"), "corp", 2);

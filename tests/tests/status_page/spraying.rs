@@ -1,4 +1,4 @@
-//! The page says that passwords are sprayed, and not who has one.
+//! The page says that passwords are being sprayed, but not which users have one of them.
 
 use std::process::Command;
 

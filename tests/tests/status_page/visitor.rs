@@ -7,7 +7,7 @@ use bindproxy_tests::scratch::Scratch;
 
 use crate::Fixture;
 
-/// Somebody with a cookie jar.
+/// A client with a cookie jar.
 pub(crate) struct Visitor<'d> {
     fixture: &'d Fixture,
     files: Scratch,

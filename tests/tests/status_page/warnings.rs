@@ -6,7 +6,7 @@ use crate::Fixture;
 use crate::visitor::Visitor;
 
 #[test]
-fn a_full_table_of_names_is_shown_with_its_remedy() {
+fn a_full_table_of_names_is_shown_with_its_fix() {
     let fixture = Fixture::open("warned");
     let visitor = Visitor::signed_in(&fixture, "viewer-warned");
     let is_warned = || visitor.ask("/status", &[], &[]).1.contains("raise cache.maxEntries");

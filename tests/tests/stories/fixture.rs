@@ -20,10 +20,10 @@ use crate::tap::{Span, Tap};
 pub(crate) const FIRST_PASSWORD: &str = "right-0";
 /// Stands for the result code of a bind that the proxy ended by closing the connection.
 pub(crate) const NO_ANSWER: u32 = u32::MAX;
-/// After this time a change is no longer fresh, and the proxies have seen it.
+/// After this time, a password change no longer counts as recent, and the proxies have seen it.
 pub(crate) const SETTLED: Duration = Duration::from_millis(3_600);
 
-/// How a client comes. Names and members count round.
+/// The name, member, and source that a client uses. The indexes of names and members wrap around.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Way {
     pub(crate) name: usize,
@@ -32,7 +32,7 @@ pub(crate) struct Way {
 }
 
 impl Way {
-    /// Returns the way with the name and the member that come so many places later.
+    /// Returns the way whose name and member come the given number of places later.
     pub(crate) fn after(self, places: usize) -> Self {
         Self { name: self.name + places, member: self.member + places, ..self }
     }
@@ -57,7 +57,8 @@ pub(crate) struct Fixture<'d> {
 }
 
 impl<'d> Fixture<'d> {
-    /// The account has [`FIRST_PASSWORD`] since [`SETTLED`] ago, and no proxy has seen it. They know the directory.
+    /// The account has had [`FIRST_PASSWORD`] for [`SETTLED`], and no proxy has seen the account. The proxies have
+    /// discovered the directory's policy.
     pub(crate) fn set(directory: &'d dyn Directory, user: &str, setup: Setup) -> Self {
         let mut admin = directory.admin();
         directory.add_user(&mut admin, user, "initial", setup.is_own_policy.then_some(setup.policy));
@@ -68,7 +69,7 @@ impl<'d> Fixture<'d> {
         let taps: Vec<_> = directory.servers().into_iter().map(|server| Front::before(server, tap.clone())).collect();
         let mut servers: Vec<_> = taps.iter().map(Front::endpoint).collect();
         let has_one_address = setup.has_one_address && servers.len() > 1;
-        // Only the proxies know the failures at all controllers, so the manual asks for the file.
+        // Only the proxies know the failures at all controllers, so the manual requires a state file.
         let has_state_file = setup.has_state_file || (has_one_address && setup.members == 1);
         let setup = Setup { has_one_address, has_state_file, ..setup };
         let balancer = setup.has_one_address.then(|| Forwarder::start(servers[1].socket_address()));
@@ -130,7 +131,7 @@ impl<'d> Fixture<'d> {
         logins
     }
 
-    /// Tries a password for names that are not the account's. The tap forgets them.
+    /// Tries a password for names that are not the account's. These binds are removed from the tap's record.
     pub(crate) fn spray(&self, way: Way, password: &str) {
         let mut stranger = self.connect(Way { source: 100, ..way });
         for number in 0..SPRAYED_NAMES {
@@ -142,14 +143,16 @@ impl<'d> Fixture<'d> {
         self.tap.take();
     }
 
-    /// Lets a bind of another account fail at each member, as it soon does at any site. The tap forgets them.
+    /// Lets a bind of another account fail at each member, as it soon does at any site. These binds are removed from
+    /// the tap's record.
     pub(crate) fn let_members_measure_the_clock(&self) {
         for member in (0..self.setup.members).filter(|_| self.directory.has_wrong_clock()) {
             wait::until_true("a measurement of the clock", PATIENCE * 15, || self.measure_clock(member));
         }
     }
 
-    /// Returns false if the member still takes a new failure for an old one, because it did not read the account in time.
+    /// Returns false if the member still mistakes a new failure for an old one, because it did not read the account in
+    /// time.
     fn measure_clock(&self, member: usize) -> bool {
         let (user, mut admin) = (format!("{}-clock", self.user), self.admin.lock());
         let (dn, password) = (self.directory.dn(&user), format!("wrong-{}", self.tap.now()));
@@ -162,15 +165,15 @@ impl<'d> Fixture<'d> {
         self.setup.rights == Rights::NoCounter || age.is_some_and(|seconds| seconds < 100)
     }
 
-    /// Returns when the proxies read accounts again. They try a refused reader account only every few seconds.
+    /// Returns once the proxies read accounts again. They retry a rejected service account only every few seconds.
     pub(crate) fn give_reader_back(&self) {
         self.tap.give_reader_back();
         self.proxies.wait_until_readable(self.dn());
         self.let_members_measure_the_clock();
     }
 
-    /// A proxy that takes a starved directory for one that is far away refuses before it reads the account. It takes the
-    /// client's next request after that.
+    /// A proxy that mistakes an overloaded directory for a distant one rejects the bind before it reads the account. It
+    /// handles the client's next request only after that read.
     fn login_and_read(&self, way: Way, name: &str, password: &str) -> (u32, Span) {
         self.tap.timed(|| {
             let mut client = self.connect(way);
@@ -180,7 +183,8 @@ impl<'d> Fixture<'d> {
         })
     }
 
-    /// Tries a password under the DN while the account has another. Returns how long that took. The tap forgets it.
+    /// Tries a password under the DN while the account is renamed, and returns how long that took. The bind is removed
+    /// from the tap's record.
     pub(crate) fn login_while_renamed(&self, way: Way, password: &str) -> Span {
         let (rdn, parent) = self.dn().split_once(',').unwrap();
         let (other, mut admin) = (format!("{rdn}-x"), self.admin.lock());
@@ -192,8 +196,8 @@ impl<'d> Fixture<'d> {
         span
     }
 
-    /// Lets three other accounts log in, deletes them, and lets them try again. Returns false if a proxy was too slow to
-    /// see why they fail. The tap forgets them.
+    /// Lets three other accounts log in, deletes them, and lets them try again. Returns false if a proxy was too slow
+    /// to see why they fail. These binds are removed from the tap's record.
     pub(crate) fn let_others_leave(&self, way: Way) -> bool {
         let (users, mut admin) = (["a", "b", "c"].map(|letter| format!("{}{letter}x", self.user)), self.admin.lock());
         let login = |user: &String| self.login_and_read(way, &self.directory.dn(user), user);

@@ -22,7 +22,7 @@ fn add_account(ipa: &FreeIpa, name: &str) -> String {
 }
 
 #[test]
-fn guesses_under_both_names_leave_the_account_open() {
+fn guesses_under_both_names_leave_the_account_unlocked() {
     let ipa = FreeIpa::shared();
     let dn = add_account(ipa, "two-trees");
     let reading = reading(ipa, "two-trees-reader", &[LOGIN_ATTRIBUTES, POLICY_ATTRIBUTES]);
@@ -37,7 +37,7 @@ fn guesses_under_both_names_leave_the_account_open() {
 }
 
 #[test]
-fn a_lock_follows_from_the_count_the_times_and_the_policy() {
+fn a_lockout_is_derived_from_the_failure_count_the_timestamps_and_the_policy() {
     let ipa = FreeIpa::shared();
     let dn = add_account(ipa, "derived");
     let reading = reading(ipa, "derived-reader", &[LOGIN_ATTRIBUTES, POLICY_ATTRIBUTES]);
@@ -58,7 +58,7 @@ fn a_lock_follows_from_the_count_the_times_and_the_policy() {
 }
 
 #[test]
-fn each_missing_permission_is_named() {
+fn each_missing_permission_is_reported() {
     let ipa = FreeIpa::shared();
     add_account(ipa, "unpermitted");
     for (reader, permission, words) in [
@@ -75,7 +75,7 @@ fn each_missing_permission_is_named() {
 }
 
 #[test]
-fn with_the_permission_that_check_prints_the_account_of_an_application_is_never_held_back() {
+fn with_the_permission_that_check_prints_an_application_account_is_never_throttled() {
     let ipa = FreeIpa::shared();
     add_account(ipa, "beside-wiki");
     let application = ipa.add_system_account("wiki", "right");

@@ -75,7 +75,7 @@ fn with_directory(ipa: &FreeIpa, reader: &str, files: &Scratch) -> Configuration
 }
 
 #[test]
-fn directly_an_old_password_uses_up_the_grace_logins_and_locks() {
+fn without_the_proxy_an_old_password_uses_up_the_grace_logins_and_locks_the_account() {
     let ipa = FreeIpa::shared();
     let account = Account::add(ipa, "grace-direct", 2);
     account.reset();
@@ -125,7 +125,7 @@ fn after_a_reset_an_old_password_costs_one_failure_in_every_mode() {
 }
 
 #[test]
-fn a_right_password_is_told_of_its_expiry_until_that_is_lifted() {
+fn a_correct_but_expired_password_gets_the_expiry_message_until_the_expiry_is_lifted() {
     let ipa = FreeIpa::shared();
     let files = Scratch::new("grace");
     let proxy = guessing::start(&with_directory(ipa, "grace-lifted-reader", &files).section("softLockout", ""));
@@ -149,7 +149,7 @@ fn a_right_password_is_told_of_its_expiry_until_that_is_lifted() {
 }
 
 #[test]
-fn guesses_at_an_expired_account_keep_to_the_budget_and_nobody_else_hears_of_its_expiry() {
+fn guesses_at_an_expired_account_keep_to_the_budget_and_its_expiry_leaks_to_no_other_user() {
     let ipa = FreeIpa::shared();
     let files = Scratch::new("grace");
     let proxy = guessing::start(&with_directory(ipa, "grace-guessed-reader", &files).section("softLockout", ""));

@@ -1,4 +1,4 @@
-//! The promises about accounts, at every directory: in stories that are drawn from a seed, and in some with a name.
+//! The guarantees about accounts, at every directory, tested in seeded and in hand-written stories.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 

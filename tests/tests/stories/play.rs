@@ -1,4 +1,4 @@
-//! Plays a story, asks the directory after each step, and lets the oracle judge.
+//! Runs a story, queries the directory after each step, and has the oracle check the result.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,14 +18,15 @@ use crate::oracle::{self, Batch, Said};
 use crate::setup::{CHECK_SECONDS, Rights};
 use crate::story::{Attack, LuckyBurst, Manner, ReaderOutage, Step, Story};
 
-/// A person's, between two tries.
+/// A person's pause between two attempts.
 pub(crate) const PAUSE: Duration = Duration::from_millis(1_300);
 const SPRAYED: &str = "sprayed-guess";
 
-/// The addresses of a guesser who has another one for each password. Each is used for few enough not to be stopped itself.
+/// The addresses of an attacker who uses a different one for each password. Each address sends too few guesses to be
+/// blocked individually.
 const MANY_SOURCES: Range<usize> = 50..190;
 
-/// What has happened in stories that have kept their promises.
+/// Statistics of the stories in which all guarantees held.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Played {
     /// Most rules of the oracle excuse a slow login.
@@ -33,7 +34,7 @@ pub(crate) struct Played {
     pub(crate) logins: usize,
     /// The guesses of attacks that are known to have been checked.
     pub(crate) checked: usize,
-    /// The refusals of the right password that only the limit on guessing excuses.
+    /// The number of rejections of the correct password that only the guess limit excuses.
     pub(crate) stopped: usize,
 }
 
@@ -95,7 +96,7 @@ impl Play {
                 let span = self.fixture.login_while_renamed(way, self.history.right_password());
                 self.history.note(Event::Rename, span);
                 self.flush_unless(span.ended - span.began <= SLOW, way);
-                // The failure of a name without an account holds for `checkSeconds`.
+                // The failure of a name without an account is cached for `checkSeconds`.
                 thread::sleep(PAUSE);
             }
             Step::Leavers(way) => {
@@ -148,14 +149,14 @@ impl Play {
             }),
             Step::Wait { milliseconds } => thread::sleep(Duration::from_millis(milliseconds)),
         }
-        // No login, but the directory is asked.
+        // These steps send no login, but the directory's state is still read and checked.
         if matches!(step, Step::Change(..) | Step::Reset(_) | Step::LockElsewhere | Step::Unlock) {
             self.send(&[])?;
         }
         Ok(())
     }
 
-    /// Returns her connection if she was let in.
+    /// Returns the user's connection if the login succeeded.
     fn owner(&mut self, way: Way) -> Result<Option<Connection>, String> {
         for pause in [Duration::ZERO, PAUSE] {
             thread::sleep(pause);
@@ -178,7 +179,7 @@ impl Play {
         if has_restart {
             self.event(Event::Restart, |fixture| fixture.proxies.restart(way.member));
         }
-        // Her login has cleared the counter, so not even a proxy that knows no policy may lock the account.
+        // The user's login has cleared the counter, so not even a proxy that knows no policy may lock the account.
         if self.owner(way)?.is_some() && has_typing_error {
             self.step(Step::TypingError(way))?;
         }
@@ -188,7 +189,7 @@ impl Play {
     }
 
     fn attack(&mut self, Attack { way, has_many_sources, manner }: Attack) -> Result<(), String> {
-        // A sprayed password is rightly refused unchecked for an account that has never logged in.
+        // A sprayed password is correctly rejected without a check for an account that has never logged in.
         if self.owner(Way { source: 0, ..way })?.is_none() && manner.is_sprayed() {
             return Ok(());
         }
@@ -197,7 +198,7 @@ impl Play {
         }
         let way_of = |number: usize| {
             let another = MANY_SOURCES.start + number % MANY_SOURCES.len();
-            // Each member finds sprayed passwords by itself, and knows only the names that it has met.
+            // Each member detects sprayed passwords independently, and knows only the names that it has seen.
             let way = if manner.is_sprayed() { way } else { way.after(number) };
             Way { source: if has_many_sources { another as u8 } else { way.source }, ..way }
         };
@@ -216,7 +217,7 @@ impl Play {
         if manner.is_sprayed() {
             self.fixture.spray(way, &right);
         }
-        // A member that has not yet heard of the last guesses would let the right password pass.
+        // A member that has not yet learned of the last guesses would let the right password pass.
         thread::sleep(Duration::from_secs_f64(self.history.hearing()));
         let sent = self.fixture.tap.now();
         self.send(&[(way_of(count), right.clone())])?;
@@ -242,7 +243,8 @@ impl Play {
         Ok(())
     }
 
-    /// Returns a number of guesses that exceeds the limit, even if the owner's login and the end of a window add to it.
+    /// Returns a number of guesses that exceeds the guess limit, even if the user's login and the end of a window add
+    /// to it.
     fn more_than_limit(&self) -> usize {
         let setup = &self.fixture.setup;
         let extra_guesses = setup.reserve.and(setup.guess_limit()).unwrap_or_default();
@@ -347,7 +349,7 @@ impl Play {
 
     fn lock_elsewhere(&mut self) {
         let mut connection = self.fixture.directory.servers()[0].connect();
-        // On a slow machine the failures may age before there are enough, so it counts as a lock in any case.
+        // On a slow machine, the failures may expire before they reach the threshold, so record a lockout in any case.
         let ((), span) = self.fixture.tap.timed(|| {
             for _ in 0..self.fixture.setup.policy.threshold {
                 connection.bind(self.fixture.dn(), "elsewhere");
@@ -371,7 +373,7 @@ impl Play {
     fn send(&mut self, logins: &[(Way, String)]) -> Result<Vec<(u32, Connection)>, String> {
         let fixture = &self.fixture;
         let may_lock = fixture.setup.rights != Rights::Full || fixture.setup.reserve.is_none();
-        // The proxies cannot speak of an account before they have met it.
+        // The proxies cannot report on an account before they have seen it.
         let is_met = self.history.was_met();
         let said_safe = may_lock && is_met && self.history.is_close_to_lock(logins.len()) && fixture.proxies.say_safe();
         let login = |(way, password): &(Way, String)| {

@@ -68,7 +68,7 @@ impl Proxies {
         self.members.iter().map(|member| member.metric("bindproxy_unprotected_attempts_total", &reason)).sum()
     }
 
-    /// Waits until each member has ended its first policy discovery at all of so many servers.
+    /// Waits until each member has finished its first policy discovery at all of the given number of servers.
     pub(crate) fn wait_for_surveys(&self, servers: usize) {
         for member in &self.members {
             let has_ended = || member.log().matches("the state of accounts can").count() >= servers;
@@ -145,7 +145,7 @@ fn members(shared: &Configuration, setup: &Setup, files: &Scratch) -> Vec<Config
     }
     let cluster = Cluster::new(&files.join("cluster"), CLUSTER, setup.members);
     let member = |number| {
-        // Under `Lease`, an owning member that answers late on a busy machine would cost the account an attempt.
+        // Under `Lease`, a coordinator that answers late on a busy machine would cost the account an attempt.
         let member = cluster.member(number).with_coordination("Strict");
         shared.clone().member(&MemberConfig { hash_key_file: key.clone(), ..member }, &cache)
     };

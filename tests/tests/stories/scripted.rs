@@ -28,7 +28,7 @@ fn free_ipa_counts_at_the_real_entry_and_a_reset_unlocks() {
 }
 
 #[test]
-fn the_failures_of_three_controllers_add_up_at_the_first() {
+fn the_failures_of_three_controllers_add_up_at_the_first_controller() {
     let domain = directory::of(Kind::ThreeControllers);
     domain.add_user(&mut domain.admin(), "scripted", "right", Some(Policy::for_good(3)));
     let (dn, controllers) = (domain.dn("scripted"), <[_; 3]>::try_from(domain.servers()).unwrap());

@@ -1,4 +1,5 @@
-//! Stories from seeds, many side by side. The tests play the same ones every time; `make stories` plays others.
+//! Stories from seeds, many of them concurrently. The tests run the same seeds every time, and `make stories` runs
+//! others.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -164,13 +165,14 @@ fn play_round(directory: &'static dyn Directory, seeds: Range<u64>) -> Vec<(u64,
     let (next, outcomes) = (AtomicU64::new(seeds.start), Mutex::new(Vec::new()));
     let player = || {
         while let Some(seed) = Some(next.fetch_add(1, Ordering::Relaxed)).filter(|seed| seeds.contains(seed)) {
-            // Active Directory takes 20 characters.
+            // Active Directory allows names of at most 20 characters.
             let user = format!("s{seed:x}");
             let outcome = thread::spawn(move || play(directory, &user, &draw(seed))).join();
             outcomes.lock().push((seed, outcome.unwrap_or_else(|_| Err("the story could not be played".to_owned()))));
         }
     };
-    // With more, the five directories together can starve on two cores. Samba serves one client after the other.
+    // With more concurrent stories, the five directories together can starve on two cores. Samba serves one client at a
+    // time.
     let at_once = match directory.kind() {
         Kind::OpenLdap => 12,
         Kind::DirectoryServer389 | Kind::FreeIpa | Kind::OpenDj => 8,

@@ -1,4 +1,4 @@
-//! The setting of a story: the account's policy, the reader account's rights, and the proxies' configuration.
+//! The setting of a story: the account's policy, the service account's rights, and the proxies' configuration.
 
 /// Longer than any story.
 pub(crate) const HOUR: u64 = 3_600;
@@ -8,7 +8,7 @@ pub(crate) const SHORT_TTL_SECONDS: u64 = 2;
 pub(crate) const SHORT_MAX_TTL_SECONDS: u64 = 4;
 pub(crate) const CHECK_SECONDS: u64 = 1;
 pub(crate) const SPRAYED_NAMES: usize = 5;
-/// As the manual states it.
+/// The default that the manual states.
 const DEFAULT_EXTRA_GUESSES: i32 = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ impl Kind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Policy {
     pub(crate) threshold: u32,
-    /// `None`: failures never age. Only OpenLDAP and OpenDJ can say that; the others get an hour.
+    /// `None`: failures never age. Only OpenLDAP and OpenDJ support that; the others get an hour.
     pub(crate) window_seconds: Option<u64>,
     /// `None`: until an administrator unlocks.
     pub(crate) lock_seconds: Option<u64>,
@@ -55,7 +55,7 @@ pub(crate) enum Rights {
 impl Rights {
     pub(crate) const ALL: [Self; 4] = [Self::Full, Self::NoPolicy, Self::NoCounter, Self::NoChange];
 
-    /// Returns the login of the account that has them.
+    /// Returns the login of the service account that has these rights.
     pub(crate) fn reader(self) -> String {
         format!("reader-{self:?}").to_lowercase()
     }
@@ -65,14 +65,14 @@ impl Rights {
 pub(crate) struct Setup {
     /// The policy that holds for the account.
     pub(crate) policy: Policy,
-    /// Whether that is a policy of its own, and not the directory's default.
+    /// Whether the policy is the account's own, rather than the directory's default.
     pub(crate) is_own_policy: bool,
-    /// Whether `lockoutPolicy` repeats it.
+    /// Whether `lockoutPolicy` is configured with the same policy.
     pub(crate) is_policy_written: bool,
     pub(crate) rights: Rights,
     /// `None`: without `softLockout`.
     pub(crate) reserve: Option<u32>,
-    /// `softLockout.extraGuesses`, if it is written.
+    /// `softLockout.extraGuesses`, if it is configured.
     pub(crate) extra_guesses: Option<i32>,
     pub(crate) refuses_unresolved_names: bool,
     /// `spraying` with `Refuse` and [`SPRAYED_NAMES`].

@@ -1,4 +1,4 @@
-//! Draws a story from a seed. It says what people do, and nothing about what must come of it.
+//! Draws a story from a seed. A story says what people do, but not what the results must be.
 
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -12,10 +12,10 @@ pub(crate) const ROUND: u64 = 24;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// The owner logs in. If she is refused, she tries again after a pause.
+    /// The user logs in, and tries again after a pause if rejected.
     Login(Way),
     TypingError(Way),
-    /// The owner tries the password that the next change will set.
+    /// The user tries the password that the next change will set.
     TooEarly(Way),
     /// A device sends the password of `age` changes ago, or one that was never right, under one name after the other.
     StaleDevice {
@@ -30,7 +30,7 @@ pub(crate) enum Step {
         sources: u8,
         at_once: bool,
     },
-    /// So many guesses at once, under one name and at one member.
+    /// The given number of concurrent guesses, under one name and at one member.
     Burst {
         way: Way,
         count: usize,
@@ -40,22 +40,22 @@ pub(crate) enum Step {
     ReaderOutage(ReaderOutage),
     /// A guess fails for other names, and is then tried for the account.
     Spray(Way),
-    /// The owner logs in, her password fails for other names, and she logs in again. It is refused under her other names
-    /// from then on, so no step may follow.
+    /// The user logs in, the user's password fails for other names, and the user logs in again. From then on, the
+    /// password is rejected under the account's other names, so no step may follow.
     SprayHits(Way),
-    /// The owner logs in and changes her password.
+    /// The user logs in and changes the password.
     Change(Place, Way),
     Reset(Place),
-    /// So many clients log in again and again while an administrator sets a new password.
+    /// The given number of clients log in repeatedly while an administrator sets a new password.
     Rotation {
         way: Way,
         clients: usize,
     },
-    /// The account has another name for a moment, and the owner's phone tries the old one.
+    /// The account has another name for a moment, and the user's phone tries the old one.
     Rename(Way),
     /// Three other accounts are deleted, and their phones go on trying.
     Leavers(Way),
-    /// Guesses that do not pass the proxies.
+    /// Guesses that bypass the proxies and lock the account.
     LockElsewhere,
     Unlock,
     Flush(Way),
@@ -67,8 +67,8 @@ pub(crate) enum Step {
     },
 }
 
-/// A guesser sends more passwords at once than the limit allows, and one of them is right. Meanwhile the directory answers
-/// one read after the other. No step may follow.
+/// An attacker sends more passwords at once than the guess limit allows, and one of them is right. Meanwhile the
+/// directory answers one read after the other. No step may follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LuckyBurst {
     pub(crate) way: Way,
@@ -76,17 +76,18 @@ pub(crate) struct LuckyBurst {
     pub(crate) place: Option<usize>,
 }
 
-/// The reader account is taken away, the owner logs in, and it is given back.
+/// The service account is disabled, the user logs in, and the service account is enabled again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ReaderOutage {
     pub(crate) way: Way,
-    /// Whether her member restarts before her login, so that it cannot read the directory's policies either.
+    /// Whether the user's member restarts before the login, so that it cannot read the directory's policies either.
     pub(crate) has_restart: bool,
-    /// Whether a wrong password follows her login.
+    /// Whether an incorrect password follows the user's login.
     pub(crate) has_typing_error: bool,
 }
 
-/// The owner logs in. Then a guesser sends more wrong passwords than the limit allows, and at last the right one.
+/// The user logs in. Then an attacker sends more incorrect passwords than the guess limit allows, and finally the
+/// correct one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Attack {
     pub(crate) way: Way,
@@ -100,7 +101,7 @@ pub(crate) enum Manner {
     AtOnce,
     /// Each password fails for other names first. The right one does too, so no step may follow.
     Sprayed,
-    /// The same, after guesses that do not pass the proxies have locked the account.
+    /// Each password is sprayed first, after guesses that bypass the proxies have locked the account.
     SprayedWhileLocked,
 }
 
@@ -189,7 +190,7 @@ fn add_reader_outage(random: &mut ChaCha8Rng, steps: &mut Vec<Step>) {
 fn add_attack(random: &mut ChaCha8Rng, setup: &mut Setup, steps: &mut Vec<Step>) {
     setup.extra_guesses = *[None, None, Some(0), Some(4), Some(8)].choose(random).unwrap();
     let manners = [Manner::Sprayed, Manner::SprayedWhileLocked, Manner::OneByOne, Manner::OneByOne, Manner::AtOnce];
-    // Without the soft lockout, only a sprayed password can be refused in place of the directory.
+    // Without soft lockout, a sprayed password is the only kind that the proxy can reject without asking the directory.
     let manners = if setup.reserve.is_some() { &manners[..] } else { &manners[..2] };
     let manner = *manners.choose(random).unwrap();
     let attack = Step::Attack(Attack { way: way(random), has_many_sources: random.random_bool(0.4), manner });
@@ -214,7 +215,7 @@ fn setup(random: &mut ChaCha8Rng, default: Policy, rights: &[Rights]) -> Setup {
     let own = random.random_bool(0.5).then(|| policy(random));
     let policy = own.unwrap_or(default);
     let is_policy_written = random.random_bool(0.2);
-    // A written policy that leaves nothing beside the reserve is refused.
+    // A configured policy is rejected if its threshold leaves no failures beyond the reserve.
     let most = if is_policy_written { policy.threshold - 1 } else { 3 };
     let members = *[1, 1, 1, 1, 1, 1, 2, 3].choose(random).unwrap();
     Setup {
@@ -236,7 +237,7 @@ fn setup(random: &mut ChaCha8Rng, default: Policy, rights: &[Rights]) -> Setup {
     }
 }
 
-/// There are few source addresses, so that the owner often shares hers with stale devices and attackers.
+/// There are few source addresses, so that the user often shares one with stale devices and attackers.
 fn way(random: &mut ChaCha8Rng) -> Way {
     Way { name: random.random_range(0..8), source: random.random_range(0..3), member: random.random_range(0..3) }
 }

@@ -46,8 +46,8 @@ impl Tap {
         }
     }
 
-    /// Refuses the reader account as a disabled one, and ends its sessions. The directory cannot do that, because other
-    /// stories read with the same account.
+    /// Rejects the service account as disabled, and ends its sessions. The account cannot be disabled at the directory,
+    /// because other stories use it too.
     pub(crate) fn take_reader_away(&self) {
         self.has_reader.store(false, Ordering::Relaxed);
     }
@@ -73,7 +73,7 @@ impl Tap {
         self.watch.elapsed().as_secs_f64()
     }
 
-    /// Returns the logins since the last call, except those of the reader account and the administrator.
+    /// Returns the logins since the last call, except those of the service account and the administrator.
     pub(crate) fn take(&self) -> Vec<Forwarded> {
         std::mem::take(&mut self.logins.lock())
     }

@@ -37,7 +37,8 @@ fn service_port(proxy: &ValidatedBindProxy, port: &ListenerPort) -> ServicePort 
     ServicePort {
         name: Some(port.name.clone()),
         port: port.service,
-        // By name, because the same number may belong to another listener in a pod of an older revision.
+        // Target the port by name, because the same number may belong to another listener in a pod of an older
+        // revision.
         target_port: Some(IntOrString::String(port.name.clone())),
         protocol: Some("TCP".to_owned()),
         app_protocol: app_protocol(proxy, port).map(str::to_owned),

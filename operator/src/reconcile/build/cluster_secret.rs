@@ -1,8 +1,7 @@
 //! The Secret that only the pods of one BindProxy share: the hashing key, and the certificate for connections between
 //! pods. It is created once; the operator has no permission to read Secrets.
 //!
-//! All pods share one certificate, and the key of its authority is discarded: not even the operator can create another
-//! member.
+//! All pods share one certificate, and the key of its CA is discarded: not even the operator can create another member.
 //!
 //! `docs/operations-kubernetes.md` explains how to rotate the keys and what to do when the Secret has leaked.
 
@@ -211,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn hashing_keys_are_new_each_time_and_no_rotation_is_under_way() {
+    fn hashing_keys_are_random_and_start_with_no_rotation_in_progress() {
         let (one, other) = (secret(NOW), secret(NOW));
         let key = |secret: &Secret, name: &str| HashKey::from_file_contents(file(secret, name)).unwrap();
         assert!(key(&one, "hash.key").equals(&key(&one, "previous-hash.key")));
@@ -219,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn the_secret_belongs_to_the_bindproxy_and_holds_no_key_of_an_authority() {
+    fn the_secret_belongs_to_the_bindproxy_and_holds_no_ca_key() {
         let secret = secret(NOW);
         let names: Vec<&str> = secret.data.as_ref().unwrap().keys().map(String::as_str).collect();
         assert_eq!(names, ["ca.crt", "hash.key", "previous-hash.key", "tls.crt", "tls.key"]);
@@ -254,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_is_far_off_is_an_error() {
+    fn an_out_of_range_clock_is_an_error() {
         for now in [-1, i64::MAX, 253_402_300_799] {
             let error = ClusterMaterial::generate("mail/corp", now).unwrap_err();
             assert!(matches!(error, ClusterMaterialError::Certificate(CertificateError::Clock(at)) if at == now));

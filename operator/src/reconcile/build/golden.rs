@@ -12,12 +12,12 @@ use crate::reconcile::validated::ValidatedBindProxy;
 const ALERT: &str = "groups: [{name: one, rules: [{alert: BindProxyDown, expr: 'up{$selector} == 0'}]}]";
 
 #[test]
-fn golden_minimal() {
+fn a_minimal_spec_matches_its_golden_file() {
     check("minimal", &minimal());
 }
 
 #[test]
-fn golden_full() {
+fn a_full_spec_matches_its_golden_file() {
     check("full", &full());
 }
 

@@ -16,7 +16,7 @@ use crate::reconcile::validated::ValidatedBindProxy;
 const API_VERSION: &str = "monitoring.coreos.com/v1";
 /// The pod label `app.kubernetes.io/instance` in Prometheus' service discovery.
 const INSTANCE_OF_POD: &str = "__meta_kubernetes_pod_label_app_kubernetes_io_instance";
-/// The same for the label `bindproxy.io/sidecar`.
+/// The pod label `bindproxy.io/sidecar` in Prometheus' service discovery.
 const SIDECAR_OF_POD: &str = "__meta_kubernetes_pod_label_bindproxy_io_sidecar";
 
 /// Builds the PodMonitor NAME.
@@ -170,7 +170,7 @@ groups:
     }
 
     #[test]
-    fn alerts_are_about_this_bindproxy_alone() {
+    fn alerts_select_only_this_bindproxy() {
         let rule = json_of(&prometheus_rule(&full(), SHORT).unwrap().unwrap());
         assert_eq!(rule["kind"], "PrometheusRule");
         let rules = &rule["spec"]["groups"][0]["rules"];

@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn by_default_everybody_may_log_in_and_only_pods_may_read_metrics() {
+    fn by_default_any_client_may_log_in_and_only_pods_may_read_metrics() {
         let policy = json_of(
             &network_policy(&from_yaml(
                 "upstreams: [{name: dc1, host: dc1.corp.example}]\n\
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn without_networks_no_port_is_opened_to_everywhere() {
+    fn no_egress_port_is_opened_if_no_networks_are_listed() {
         let proxy = from_yaml("upstreams: [{name: dc1, host: dc1.corp.example}]\nnetworkPolicy: {enabled: true}");
         let policy = json_of(&network_policy(&proxy).unwrap());
         assert_eq!(policy["spec"]["egress"].as_array().unwrap().len(), 3, "name servers twice, and peers");

@@ -67,7 +67,7 @@ fn port(proxy: &ValidatedBindProxy, name: &str, number: i32) -> ServicePort {
         port: number,
         target_port: Some(match proxy.identity.mode {
             Mode::StatefulSet => IntOrString::String(name.to_owned()),
-            // The application may have a port with the same name.
+            // Target the port by number, because the application may have a port with the same name.
             Mode::Sidecar => IntOrString::Int(number),
         }),
         protocol: Some("TCP".to_owned()),
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn its_selector_finds_it_and_not_the_service_of_clients() {
+    fn the_selector_matches_the_headless_service_but_not_the_client_service() {
         let proxy = minimal();
         let (peers, clients) = (peers_service(&proxy), client_service(&proxy));
         let wanted = selector(&proxy);

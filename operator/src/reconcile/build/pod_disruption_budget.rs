@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn there_is_none_for_a_single_pod_or_where_it_is_turned_off() {
+    fn no_budget_is_built_for_a_single_pod_or_when_it_is_disabled() {
         for more in ["replicas: 1", "replicas: 0", "podDisruptionBudget: {enabled: false}"] {
             assert_eq!(pod_disruption_budget(&from_yaml(&format!("{UPSTREAM}{more}"))), None, "{more}");
         }

@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn it_satisfies_the_restricted_pod_security_standard() {
+    fn the_pod_satisfies_the_restricted_pod_security_standard() {
         let template = json_of(&pod_template(&minimal()));
         let pod = &template["spec"]["securityContext"];
         assert_eq!(pod["runAsNonRoot"], json!(true));
@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_are_those_of_listeners_health_peers_and_the_status_page() {
+    fn the_container_exposes_the_listener_health_peer_and_status_page_ports() {
         let template = json_of(&pod_template(&full()));
         let ports: Vec<(&str, i64)> = container(&template)["ports"]
             .as_array()

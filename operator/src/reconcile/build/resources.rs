@@ -18,7 +18,7 @@ const GIB: u64 = 1 << 30;
 /// The process needs 12 MB. Up to 14 peers may have 4 MiB each waiting to be sent. The long requests of clients that
 /// have not logged in take up to 12 MiB.
 const PROCESS_BYTES: u64 = 128 * MIB;
-/// A failed bind takes 101 bytes. As many names may be remembered with their last good password.
+/// A cached failure takes 101 bytes. The same number of names may be cached with their known-good password.
 const BYTES_PER_CACHE_ENTRY: u64 = 256;
 /// 64 KiB for a request that is too short to count against the budget, and 9 KB for TLS on either side.
 const BYTES_PER_CONNECTION: u64 = 96 * KIB;
@@ -59,7 +59,8 @@ fn memory_bytes(spec: &BindProxySpec, connections: i32) -> u64 {
     let bytes = [
         PROCESS_BYTES,
         times(spec.cache.max_entries, BYTES_PER_CACHE_ENTRY),
-        // Twice, because the allocator does not pass memory that one thread has freed on to the others at once.
+        // Counted twice, because the allocator does not immediately make memory freed by one thread available to other
+        // threads.
         spec.search_cache.as_ref().map_or(0, |cache| 2 * u64::from(cache.max_bytes)),
         times(connections, BYTES_PER_CONNECTION),
         long_request_bytes(spec),
@@ -78,7 +79,7 @@ mod tests {
     use crate::reconcile::build::fixture::MINIMAL;
 
     #[test]
-    fn the_memory_limit_follows_the_bounds_of_the_spec() {
+    fn the_memory_limit_is_derived_from_the_limits_in_the_spec() {
         for (bounds, gibibytes) in [
             ("", 2),
             ("searchCache: {maxBytes: 1073741824, rules: []}", 4),

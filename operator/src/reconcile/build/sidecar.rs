@@ -18,7 +18,8 @@ use crate::sidecar_pod::{FILES_VOLUME, REVISION_VARIABLE};
 
 /// Port names are shared with the application's containers.
 pub(super) const ADMIN_PORT_NAME: &str = "bindproxy-admin";
-/// A sidecar that is held back must keep running, so that it reports the cause and loads the correction at once.
+/// A sidecar that is kept unready must keep running, so that it reports the cause and loads the corrected configuration
+/// immediately.
 const STARTUP_SECONDS: i32 = 86_400;
 const REVISION_DIGITS: usize = 16;
 const NAMESPACE_VARIABLE: &str = "SIDECAR_NAMESPACE";
@@ -34,7 +35,8 @@ pub fn sidecar(proxy: &ValidatedBindProxy, config_map: &str) -> Sidecar {
         proxy.image.pull_secrets.iter().map(|name| ObjectName { name: name.clone() }).collect();
     let here = short_hash(&json!([container, files, image_pull_secrets]));
     use_namespace_of_pod(container.env.get_or_insert_default(), proxy);
-    // The name of the ConfigMap stands for the options that need a restart, but also for the namespace.
+    // Hash the options that need a restart directly. The ConfigMap's name reflects them too, but it also depends on the
+    // namespace.
     let restart_only = json!([proxy.spec.effective_listeners(), proxy.spec.cluster.port]);
     let anywhere = short_hash(&json!([container, volume(proxy, ""), image_pull_secrets, restart_only]));
     container.env.get_or_insert_default().push(variable(REVISION_VARIABLE, &format!("{here}.{anywhere}")));

@@ -12,7 +12,7 @@ const REVISION_HISTORY_LIMIT: i32 = 5;
 ///
 /// Pods start in parallel, because none needs another one. With ordered start, a pod broken by a bad template blocks
 /// the others even after the template is fixed. Updates still replace one pod at a time. `updateStrategy.rollingUpdate`
-/// is not set, so users can hold back pods with a partition.
+/// is not set, so users can exclude pods from an update with a partition.
 pub(super) fn stateful_set(proxy: &ValidatedBindProxy) -> StatefulSet {
     let identity = &proxy.identity;
     StatefulSet {
@@ -50,7 +50,7 @@ mod tests {
     use crate::reconcile::build::fixture::{from_yaml, json_of, minimal};
 
     #[test]
-    fn it_runs_the_wanted_pods_in_any_order_behind_the_headless_service() {
+    fn the_stateful_set_starts_its_pods_in_parallel_behind_the_headless_service() {
         let set = json_of(&stateful_set(&minimal()));
         let spec = &set["spec"];
         assert_eq!(set["metadata"]["name"], "corp");
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn the_selector_selects_the_template_and_holds_nothing_that_can_change() {
+    fn the_selector_matches_the_template_and_contains_only_immutable_labels() {
         let set = json_of(&stateful_set(&minimal()));
         let selector = set["spec"]["selector"]["matchLabels"].as_object().unwrap();
         assert_eq!(selector.len(), 2);

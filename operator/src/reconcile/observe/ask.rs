@@ -21,8 +21,8 @@ const MAX_ANSWER_BYTES: usize = 256 * 1024;
 /// A second attempt, because the first may fail by a single lost packet.
 const ATTEMPTS: usize = 2;
 
-/// Why a pod did not answer. The text becomes part of the status, so it must be the same each time and contain no
-/// address. Otherwise every poll of that pod could rewrite the status.
+/// The reason why a pod did not answer. The text becomes part of the status, so it must be the same each time and
+/// contain no address. Otherwise every poll of that pod could rewrite the status.
 #[derive(Debug, thiserror::Error)]
 enum AskError {
     #[error("no answer within {} s", REQUEST_TIMEOUT.as_secs())]

@@ -8,7 +8,7 @@ use kube::{Api, Client, ResourceExt as _};
 
 use crate::reconcile::observation::{PodObservation, PodTrouble};
 
-/// Enough, since Kubernetes counts repeated events instead of listing them.
+/// This limit is sufficient, since Kubernetes counts repeated events instead of listing them.
 const MAX_EVENTS: u32 = 50;
 
 /// Returns the kubelet's last mount error for `pod`.

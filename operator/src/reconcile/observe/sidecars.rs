@@ -16,7 +16,8 @@ use crate::sidecar_pod::REVISION_LABEL;
 use crate::sidecar_pod::files::Files;
 use crate::sidecar_pod::remedy::{how_to_leave_host_network, how_to_start_first, how_to_update};
 
-/// An application may have hundreds of pods. This many are asked of each kind: ready or not, current or outdated.
+/// An application may have hundreds of pods, so the operator queries at most this many of each kind: ready or not,
+/// current or outdated.
 const MAX_ASKED: usize = 10;
 
 /// Returns the pods that have a sidecar of this BindProxy, each with whether to ask it.
@@ -40,7 +41,8 @@ pub(super) fn sort(
     let on_host_network = to_update(&with, how_to_leave_host_network);
 
     let wanted = Files::of_sidecar(&published);
-    // The revision covers the sources, so those of a current pod differ only if a deployment tool has renamed them.
+    // The revision covers the volume sources, so a current pod mounts different ones only if a deployment tool has
+    // renamed them.
     let has_other_files = |pod: &Pod| is_outdated(pod) && Files::of_pod(pod, &wanted) != wanted;
     let mut with_other_files = to_update(&with, |pod| has_other_files(pod).then(|| update(pod)));
     for pod in with.iter().filter(|pod| is_stopping(pod, now) && has_other_files(pod)) {
@@ -58,7 +60,7 @@ pub(super) fn sort(
     (Sidecars { published, missing, outdated, with_other_files, starting_late, on_host_network }, pods)
 }
 
-/// Lists the pods that are not being deleted and for which `remedy` has one.
+/// Lists the pods that are not being deleted and for which `remedy` returns a fix.
 fn to_update(pods: &[Arc<Pod>], remedy: impl Fn(&Pod) -> Option<String>) -> Vec<PodToUpdate> {
     let staying = pods.iter().filter(|pod| pod.metadata.deletion_timestamp.is_none());
     staying.filter_map(|pod| Some(PodToUpdate { name: pod.name_any(), remedy: remedy(pod)? })).collect()

@@ -127,7 +127,7 @@ async fn only_running_pods_of_the_stateful_set_are_asked() {
 }
 
 #[tokio::test]
-async fn without_the_right_to_list_events_there_is_a_hint() {
+async fn a_hint_is_shown_without_permission_to_list_events() {
     let forbidden = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "reason": "Forbidden",
                            "message": "events is forbidden", "code": 403});
     let client = api(StatusCode::FORBIDDEN, forbidden).await;
@@ -137,7 +137,7 @@ async fn without_the_right_to_list_events_there_is_a_hint() {
 }
 
 #[tokio::test]
-async fn a_container_that_is_merely_slow_has_no_trouble() {
+async fn a_slowly_starting_container_is_not_reported_as_a_problem() {
     let client =
         api(StatusCode::OK, json!({"kind": "EventList", "apiVersion": "v1", "metadata": {}, "items": []})).await;
     let seen = observe(&Observer::new(), &client, vec![pod(3, creating)]).await;

@@ -1,8 +1,8 @@
 //! Gives pods of an earlier revision the changes that they can load.
 //!
-//! A section of the file is taken whole or not at all. Suppose the user replaces the main server by one whose CA the
-//! old pods have not mounted. With only the part of `upstreams` that they can load, they would be left with the spare
-//! server.
+//! A section of the file is carried over completely or not at all. Suppose the user replaces the main server with one
+//! whose CA the old pods have not mounted. Given only the part of `upstreams` that they can load, they would be left
+//! with just the spare server.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +30,7 @@ pub(super) fn carry_over(old: (&str, &Shape), release: Option<Release>, new: (&s
     // Pods of an unknown release with another image may be of any age, so they get only the fields of the first
     // release.
     let release = release.unwrap_or(if old_shape.image == new_shape.image { Release::Own } else { Release::FIRST });
-    // Fields that their file has already are no reason to hold a section back.
+    // A field that the old pods' file already contains does not prevent a section from being carried over.
     let already_in_use = release.unknown_in(&Value::Object(file.clone()));
     let can_load = |section: &str| {
         wanted.get(section).is_none_or(|value| {
@@ -41,9 +41,9 @@ pub(super) fn carry_over(old: (&str, &Shape), release: Option<Release>, new: (&s
     let sections = file.keys().chain(wanted.keys());
     let mut held_back: BTreeSet<String> =
         sections.filter(|section| file.get(*section) != wanted.get(*section)).cloned().collect();
-    // One section may need another: `directory` can only be removed after `softLockout`. So those that are left are
-    // tried again after each success. A section that needs a restart stays behind, because a running pod would reject
-    // the file.
+    // One section may need another: `directory` can only be removed after `softLockout`. So the remaining sections are
+    // tried again after each success. A section that needs a restart is not carried over, because a running pod would
+    // reject the file.
     while let Some((section, changed, written)) =
         held_back.iter().filter(|section| can_load(section)).find_map(|section| {
             let mut changed = file.clone();

@@ -110,8 +110,9 @@ fn carried_over(
     Some((kept, held_back))
 }
 
-/// Leaves the way to the present servers open until all pods run the wanted configuration. They reject a wrong `port`,
-/// and a policy that followed it at once would cut them off from the right one.
+/// Keeps the egress rules for the current servers until all pods run the desired configuration. Pods reject a
+/// configuration with an incorrect `port`, and a NetworkPolicy that switched to it immediately would cut them off from
+/// the correct port.
 pub fn keep_servers_reachable(
     proxy: &ValidatedBindProxy,
     objects: &mut Objects,

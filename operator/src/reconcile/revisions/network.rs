@@ -23,7 +23,7 @@ pub(super) fn keep_endpoints(service: &mut Service, wanted: &[ListenerPort], our
         let number = IntOrString::Int(wanted.container);
         let is_renamed =
             |pod: &Pod| listener(pod, &number).is_some_and(|port| port.name.as_ref() != Some(&wanted.name));
-        // A number makes every ready pod an endpoint, also one that does not listen there.
+        // Targeting a port by number makes every ready pod an endpoint, even a pod that does not listen on that port.
         let would_refuse = |pod: &Pod| has_condition(pod, "Ready") && listener(pod, &number).is_none();
         if ours.pods.iter().any(|pod| is_renamed(pod)) && !ours.pods.iter().any(|pod| would_refuse(pod)) {
             port.target_port = Some(number);

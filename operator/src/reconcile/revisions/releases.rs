@@ -29,7 +29,7 @@ const EARLIER_RELEASES: [EarlierRelease; (CONFIG_SCHEMA - FIRST_SCHEMA) as usize
 
 #[cfg(not(test))]
 const ADDED_AFTER_FIRST: &[&str] = &[];
-/// The tests need fields that a release lacks.
+/// Made-up fields, because the tests need fields that an earlier release lacks.
 #[cfg(test)]
 const ADDED_AFTER_FIRST: &[&str] =
     &["applications", "upstreamPolicy.reuseConnections", "upstreamPolicy.strategy: Affinity"];

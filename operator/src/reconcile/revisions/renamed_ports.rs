@@ -1,8 +1,8 @@
 //! Renames a port of the Service without an interruption.
 //!
-//! kube-proxy finds the endpoints of a port by its name, and the EndpointSlices follow the Service a moment later. In
-//! between, it has none and rejects clients until its next update, a second later. So the new name is first given to a
-//! spare port for a few seconds, which puts it into the slices.
+//! kube-proxy finds the endpoints of a port by its name, and the EndpointSlices are updated slightly later than the
+//! Service. In between, kube-proxy has no endpoints and rejects clients until its next update, a second later. So the
+//! new name is first given to a spare port for a few seconds, which adds the name to the slices.
 
 use k8s_openapi::api::core::v1::{Service, ServicePort};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};

@@ -20,7 +20,8 @@ use crate::reconcile::pod_facts::mounted_config_map;
 use crate::reconcile::validated::{CONFIG_FILE, FILES_FOLDER, ValidatedBindProxy};
 use crate::sidecar_pod::files::Files;
 
-/// Anybody who creates pods chooses the names, so none is restored while pods mount this many earlier ConfigMaps.
+/// Anyone who can create pods controls these names, so no further ConfigMap is restored while pods mount this many
+/// earlier ones.
 const MAX_MOUNTED: usize = 10;
 /// The sections without which logins still work, each with the sections that need it.
 const OPTIONAL_SECTIONS: [(&str, &[&str]); 2] = [("directory", &["softLockout", "elsewhere"]), ("audit", &[])];

@@ -25,7 +25,7 @@ fn upstream(name: &str, secret: &str) -> Value {
     json!({"name": name, "host": format!("{name}.corp.example"), "tls": {"ca": {"kind": "Secret", "name": secret}}})
 }
 
-/// What the API server has.
+/// The objects stored in the simulated API server.
 struct Cluster {
     ours: Ours,
     seconds: i64,
@@ -99,7 +99,7 @@ impl Cluster {
 }
 
 #[test]
-fn an_old_pod_gets_the_changes_that_fit_it_and_no_others() {
+fn an_old_pod_receives_only_the_changes_that_it_can_load() {
     let tls = json!({"secretRef": {"name": "web"}});
     let secure = json!({"serverTLS": tls, "listeners": [{"name": "ldaps", "port": 636, "tls": "LDAPS"}]});
     for (name, before, mut after) in [
@@ -183,7 +183,7 @@ fn a_field_is_refused_if_the_release_of_the_pods_lacks_it() {
 }
 
 #[test]
-fn naming_an_application_replaces_no_pod_and_needs_a_release_that_knows_it() {
+fn adding_an_application_replaces_no_pod_and_requires_a_release_that_supports_it() {
     let named = json!({"applications": [{"name": "Webmail", "listeners": ["ldap"], "hint": "grep {login} log"}]});
     let mut cluster = Cluster::running(&json!({}));
     assert!(cluster.file_of(0).get("applications").is_none());
@@ -198,7 +198,7 @@ fn naming_an_application_replaces_no_pod_and_needs_a_release_that_knows_it() {
 }
 
 #[test]
-fn the_schema_of_a_pod_tells_its_release_and_so_does_the_annotation() {
+fn the_release_is_derived_from_a_pods_schema_or_from_the_annotation() {
     let own = config::CONFIG_SCHEMA;
     assert_eq!(
         [None, Some(10), Some(11), Some(own), Some(own + 1)].map(Release::of_schema),
@@ -235,7 +235,7 @@ fn old_pods_stay_endpoints_of_the_service() {
 }
 
 #[test]
-fn the_new_name_of_a_port_has_endpoints_before_clients_need_them() {
+fn a_renamed_port_has_endpoints_before_the_service_switches_to_it() {
     let mut cluster = Cluster::running(&json!({}));
     let mut seen = Vec::new();
     for _ in 0..7 {

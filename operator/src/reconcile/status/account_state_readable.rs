@@ -11,13 +11,14 @@ use crate::names::named;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
     Readable,
-    /// The same, but 389 DS does not record when a password was changed.
+    /// The account state is readable, but 389 DS does not record when a password was changed.
     NotTracked,
-    /// The reader account may not see the state of others; the message has the access rule to copy.
+    /// The service account is not allowed to read the state of other accounts; the message contains the access rule to
+    /// copy.
     NoRights,
     /// The directory refuses the account in `spec.directory.credentialsSecretRef`.
     CredentialsRefused,
-    /// The directory did not answer, or does not tell the state of accounts.
+    /// The directory did not respond, or does not expose account state.
     Failed,
     /// A pod has not asked a directory server yet.
     Pending,
@@ -72,8 +73,8 @@ fn severity(access: Option<&Access>) -> u8 {
     }
 }
 
-/// Replaces fields of the configuration file by the Secret that they come from. The operator does not know its content,
-/// so the access rule to copy lacks the name of the account.
+/// Replaces references to fields of the configuration file with the Secret that the values come from. The operator
+/// cannot read that Secret, so the suggested access rule lacks the account name.
 fn in_terms_of_spec(text: &str, directory: &Directory) -> String {
     let Some(ObjectName { name }) = &directory.credentials_secret_ref else {
         return text.replace("directory.bindDN and directory.passwordFile", "spec.directory.credentialsSecretRef");

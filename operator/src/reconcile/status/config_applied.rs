@@ -82,7 +82,8 @@ fn refusals(situation: &Situation<'_>) -> Vec<String> {
     relevant.filter_map(|pod| Some(format!("{}: {}", pod.name, for_bind_proxy(refusal(pod)?)))).collect()
 }
 
-/// Quotes a refusal. If the change waits for its servers, the message names the fields of the spec.
+/// Quotes a pod's reason for rejecting the configuration. If the change is waiting for its servers to become reachable,
+/// the message names the fields of the spec.
 fn for_bind_proxy(refusal: &str) -> String {
     match refusal.strip_suffix(HOW_TO_INSIST) {
         Some(faults) => {
@@ -180,7 +181,8 @@ fn pending_message(situation: &Situation<'_>, hash: &str) -> String {
     format!("waiting for configuration {hash}: {}", reasons.join("; "))
 }
 
-/// Only some of many pods are asked. All pods of a revision mount the same file, so these stand for the others.
+/// Only a sample of the pods is queried. All pods of a revision mount the same file, so the sample represents the
+/// others.
 fn of_sidecars(situation: &Situation<'_>, sidecars: &Sidecars, hash: &str) -> Judgement<Reason> {
     if situation.live().next().is_none() {
         return Judgement::holds(Reason::NoPods, "no sidecar needs the configuration");

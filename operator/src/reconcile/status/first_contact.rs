@@ -1,6 +1,7 @@
 //! `status.directoryReached`: whether a pod has ever reached a directory server.
 //!
-//! Until then, a wrong CA, host, or port makes every login fail, and nothing else tells it from an outage.
+//! Until then, an incorrect CA, host, or port makes every login fail, and nothing else distinguishes such a mistake
+//! from an outage.
 
 use bindproxy_client::in_terms_of_spec;
 use bindproxy_status::{UpstreamHealth, UpstreamReason};

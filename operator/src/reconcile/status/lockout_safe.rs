@@ -1,4 +1,4 @@
-//! `LockoutSafe`: one old password on a device cannot lock its owner's account.
+//! `LockoutSafe`: one old password on a device cannot lock the user's account.
 //!
 //! The pods calculate it from the lockout policy of each directory server. The worst result counts. The
 //! operator adds what a pod cannot see: pods that do not share their cache, and sidecars whose cache does not last.
@@ -109,7 +109,8 @@ fn of_pods(situation: &Situation<'_>, peers: peers_connected::Reason) -> Judgeme
     Judgement { status, reason, message: format!("{place}: {}", in_terms_of_spec(&safety.to_string())) }
 }
 
-/// Each group forwards an old password once. Pods that are still joining are not counted, unless they never can.
+/// Each isolated group of pods forwards an old password once. Pods that are still joining are not counted, unless they
+/// can never join.
 fn of_isolated_pods(
     situation: &Situation<'_>,
     peers: peers_connected::Reason,

@@ -10,7 +10,7 @@ pub(super) enum State<'a> {
     /// The BindProxy has no sidecars.
     NotNeeded,
     Starting,
-    /// It cannot run, or does not answer, for this reason.
+    /// The member cannot run, or does not respond, for this reason.
     Missing(String),
     Running(&'a PodObservation, &'a PodStatus),
 }

@@ -102,8 +102,8 @@ fn with_views(situation: &Situation<'_>, ready: &BTreeSet<&str>, views: &[View<'
     Judgement::holds(Reason::Connected, "all ready pods are connected to each other")
 }
 
-/// The last pod of a rollout may get the addresses of pods that are gone from DNS, and start alone. A restart of its
-/// container does not make a pod young again, or one that keeps crashing would hide a partition.
+/// The last pod of a rollout may get the addresses of deleted pods from DNS, and start alone. A container restart does
+/// not reset the pod's age, because a pod that keeps crashing would otherwise hide a partition.
 fn is_young(situation: &Situation<'_>, name: &str) -> bool {
     situation.ready().any(|pod| pod.name == name && may_be_joining(pod, situation.now))
 }

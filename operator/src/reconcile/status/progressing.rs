@@ -22,7 +22,7 @@ pub enum Reason {
     Complete,
     RollingUpdate,
     Scaling,
-    /// A new pod is held back, or none was created for ten minutes and some do not become ready. The message has the
+    /// A new pod is kept unready, or none was created for ten minutes and some do not become ready. The message has the
     /// reason for the first of them.
     Stalled,
     /// `spec.rollout.type` is OnDelete, and the user has not deleted all pods of an older revision yet.

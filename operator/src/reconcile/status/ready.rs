@@ -3,8 +3,9 @@
 //! It becomes true only when all pods are connected, because until then a wrong password can reach the directory once
 //! per pod. Later, a lost connection does not make it false.
 //!
-//! It also waits until a pod has reached a directory server. A later outage does not count, because replacing the pods
-//! or rolling back would not end it. Only a new pod that is worse than the others is kept unready.
+//! `Ready` also waits until a pod has reached a directory server. A later outage does not count, because replacing the
+//! pods or rolling back would not end it. A new pod is kept unready only if it cannot reach a directory server while
+//! other pods can.
 //!
 //! A paused BindProxy is ready as long as its pods match the spec. Its reason is always `Paused`, so that a user sees
 //! it first.

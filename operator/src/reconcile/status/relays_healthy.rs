@@ -1,6 +1,6 @@
 //! `RelaysHealthy`: all pods reach all targets of the relays that listeners use.
 //!
-//! Pods learn that a target is down from the clients that they cannot connect to it.
+//! A pod detects that a target is down when it fails to connect a client to that target.
 
 use std::collections::BTreeMap;
 

@@ -17,7 +17,8 @@ pub(super) fn other_files(sidecars: &Sidecars) -> Option<String> {
     finding("pods mount Secrets or ConfigMaps that differ from those in the spec", &sidecars.with_other_files)
 }
 
-/// These make no condition false, because the pods may work as their author intends. The plugin looks for the prefix.
+/// These warnings make no condition false, because the pods may work as their author intends. The kubectl plugin
+/// recognizes them by their prefix.
 pub(super) fn warnings(sidecars: &Sidecars) -> impl Iterator<Item = String> {
     let late = format!("{WARNING}an init container runs before the sidecar and cannot log in through it");
     let exposed = format!("{WARNING}hostNetwork exposes the sidecar's admin API to the node");

@@ -31,7 +31,7 @@ impl<'a> Situation<'a> {
         self.validation.is_err() || self.spec.paused
     }
 
-    /// The number of pods in the spec; if that is refused, in the StatefulSet.
+    /// The number of replicas in the spec, or in the StatefulSet if the spec was rejected.
     pub(super) fn desired_replicas(&self) -> usize {
         match self.spec.mode {
             Mode::StatefulSet if self.validation.is_ok() => count(self.spec.replicas),
@@ -160,7 +160,7 @@ impl<'a> Situation<'a> {
         self.held_back().or_else(|| self.failed_create()).or_else(|| self.pod_trouble())
     }
 
-    /// The first pod that is held back and is not about to be replaced, with the reason.
+    /// The first pod that is kept unready and is not about to be replaced, with the reason.
     pub(super) fn held_back(&self) -> Option<String> {
         if self.is_set_status_stale() {
             return None;

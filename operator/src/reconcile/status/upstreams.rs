@@ -38,8 +38,8 @@ pub(super) fn reports_about<'a>(situation: &Situation<'a>, name: &str) -> Vec<&'
     reported.filter(|upstream| upstream.name == name && !upstream.pending).collect()
 }
 
-/// Returns the worst of the pods' reports about their directory servers, and its place: the server, and the pod if others
-/// report something else about that server.
+/// Returns the worst of the pods' reports about their directory servers, and its origin: the server, and also the pod
+/// if other pods report something different about that server.
 pub(super) fn worst<'a, T: Copy + PartialEq, B: Ord>(
     situation: &Situation<'a>,
     report: impl Fn(&'a UpstreamHealth) -> Option<T>,
@@ -80,7 +80,7 @@ fn entry(situation: &Situation<'_>, name: &str) -> Option<UpstreamStatus> {
     })
 }
 
-/// Returns true if the previous state may still hold, because the silent pods could account for the difference.
+/// Returns true if the previous state may still hold, because the unresponsive pods could account for the difference.
 ///
 /// Suppose only `corp-2` cannot reach dc2, and it misses one poll. Going by the other two pods, dc2 would become
 /// healthy and fail again at the next poll, each time with an event.
@@ -126,7 +126,7 @@ fn common_reason(failing: &[UpstreamReason], before: Option<UpstreamReason>) -> 
     LEAST_TO_MOST_ACTIONABLE.into_iter().max_by_key(frequency).unwrap_or(UpstreamReason::Unavailable)
 }
 
-/// Returns true if only pods that are held back fail to reach a server. They get no clients, so all logins work.
+/// Returns true if only pods that are kept unready fail to reach a server. They get no clients, so all logins work.
 fn fails_only_where_held_back(situation: &Situation<'_>, entry: &UpstreamStatus) -> bool {
     let held_back = situation.answers().filter(|(pod, status)| status.held_back && !pod.ready);
     let reports = held_back.flat_map(|(_, status)| &status.upstreams);

@@ -32,7 +32,7 @@ pub enum Reason {
     ConnectTimeout,
     /// TLS failed, most often because `tls.ca` did not sign the certificate or because it has another name.
     TLSVerifyFailed,
-    /// Logged-in clients hold all connections. Others can log in, but do nothing else.
+    /// Logged-in clients hold all connections to the server. Other clients can log in, but cannot send other requests.
     HeldByClients,
     /// The directory server logs in every client as the account of the proxy's own certificate.
     OwnIdentity,
@@ -42,7 +42,7 @@ pub enum Reason {
     DatabaseUnavailable,
     /// The server is a replica that does not have all entries yet.
     EntriesMissing,
-    /// The server answers no binds, or refuses passwords that were right.
+    /// The server does not respond to binds, or rejects known-good passwords.
     LoginsFail,
     /// No pod has the directory server in its configuration yet, or a pod is still trying to reach it for the first time.
     NotAsked,
@@ -133,7 +133,7 @@ fn message(
         .previous_condition(ConditionType::UpstreamsHealthy)
         .filter(|before| before.status == Status::False.as_str() && before.reason == reason.as_str());
     let before = before.map(|before| before.message.as_str());
-    // While a pod is silent, its part would be missing, so the previous message stays.
+    // While a pod does not respond, its part of the message would be missing, so the previous message is kept.
     if let Some(before) = before
         && situation.silent().next().is_some()
         && entries == situation.previous.upstreams

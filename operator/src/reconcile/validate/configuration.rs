@@ -43,7 +43,7 @@ fn invalid(message: String) -> Refusal {
     Refusal { reason: RefusalReason::InvalidSpec, message }
 }
 
-/// The fields of the file have the names of the spec's fields, so a prefix is enough.
+/// The fields of the configuration file have the same names as those of the spec, so adding a prefix is enough.
 fn in_terms_of_spec(problems: &[config::Problem]) -> Vec<String> {
     problems.iter().map(|problem| format!("spec.{problem}")).collect()
 }

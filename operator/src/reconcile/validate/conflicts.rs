@@ -4,7 +4,7 @@ use crate::identity::Identity;
 use crate::reconcile::dereference::References;
 use crate::reconcile::outcome::{Refusal, RefusalReason};
 
-/// The objects of others are not adopted: they may be in use, and would be deleted with the BindProxy.
+/// Objects that belong to someone else are not adopted: they may be in use, and would be deleted with the BindProxy.
 pub(super) fn check(identity: &Identity, references: &References) -> Result<(), Refusal> {
     let Some(foreign) = references.foreign.first() else { return Ok(()) };
     let owner = match &foreign.owner {

@@ -23,7 +23,7 @@ use crate::reconcile::validated::{CertificateRequest, MonitoringKinds, Validated
 use crate::rights::{Denied, Right, denied};
 use crate::settings::Defaults;
 
-/// Returns the first problem as a refusal that names the field and the remedy.
+/// Returns the first problem as a refusal that names the field and the fix.
 pub fn validate(
     bind_proxy: &BindProxy,
     identity: &Identity,
@@ -142,7 +142,7 @@ fn service_names(spec: &BindProxySpec, identity: &Identity, cluster_domain: &str
 
 /// Lists options that are ignored because an optional kind is missing.
 fn warnings(bind_proxy: &BindProxy, kinds: MonitoringKinds, denied: &[Denied]) -> Vec<String> {
-    // Then the operator has not asked the API server for these kinds.
+    // Without this permission, the operator has not checked whether these kinds exist.
     if denied.iter().any(|denied| denied.right == Right::Monitoring) {
         return Vec::new();
     }

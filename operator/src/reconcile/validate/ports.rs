@@ -6,7 +6,7 @@ use crate::reconcile::validated::{ADMIN_PORT, ListenerPort, STATUS_PORT};
 
 /// Lower ports need privileges in some clusters.
 const FIRST_UNPRIVILEGED_PORT: i32 = 1024;
-/// Added to other privileged ports.
+/// The offset that is added to any other privileged port to get its container port.
 const PRIVILEGED_PORT_OFFSET: i32 = 10_000;
 
 /// Returns the port inside the pod for a port of the Service.
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn privileged_ports_are_moved() {
+    fn privileged_service_ports_map_to_unprivileged_container_ports() {
         assert_eq!([389, 636, 390, 1024, 3389].map(container_port), [3389, 3636, 10_390, 1024, 3389]);
     }
 }

@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_default_listener_must_not_replace_port_389() {
+    fn closing_port_389_is_rejected_only_if_the_default_listener_would_replace_it() {
         let is_refused = |listeners: Value, port: i32| {
             let spec = serde_json::from_value(json!({"upstreams": [], "listeners": listeners})).unwrap();
             let service = serde_json::from_value(json!({"spec": {"ports": [{"port": port}]}})).unwrap();

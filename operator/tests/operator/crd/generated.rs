@@ -12,7 +12,7 @@ fn assert_up_to_date(file: &str, expected: &str) {
 }
 
 #[test]
-fn both_charts_carry_the_definition() {
+fn both_charts_contain_the_current_crd() {
     let text = crd::crd_text().unwrap();
     assert_up_to_date("charts/bindproxy-crds/manifests/bindproxies.yaml", &text);
     assert_up_to_date("charts/bindproxy-operator/manifests/bindproxies.yaml", &text);

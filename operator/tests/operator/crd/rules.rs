@@ -47,7 +47,7 @@ fn the_operator_reads_every_accepted_case() {
 }
 
 #[test]
-fn rules_refuse_with_the_field_and_the_remedy() {
+fn rule_errors_name_the_field_and_the_fix() {
     let (schema, validator) = (schema(), Validator::new());
     for case in cases("refused") {
         assert!(!case.words.is_empty(), "{}: write what the refusal says, as `# refused: WORDS`", case.name);
@@ -65,7 +65,7 @@ fn rules_refuse_with_the_field_and_the_remedy() {
 
 /// Rules are identified by rule and message, because several fields can have the same rule.
 #[test]
-fn every_rule_refuses_some_case() {
+fn every_rule_rejects_at_least_one_test_case() {
     let (schema, validator) = (schema(), Validator::new());
     let mut triggered = BTreeSet::new();
     for case in cases("refused").iter().filter(|case| !case.by_schema) {

@@ -45,7 +45,7 @@ fn has_kubernetes_type(path: &str) -> bool {
 }
 
 #[test]
-fn every_field_of_ours_is_explained() {
+fn every_field_that_we_define_has_a_description() {
     let schema = schema();
     for (path, field) in fields(&schema) {
         // Strings in lists and values in maps are explained at the list or map.

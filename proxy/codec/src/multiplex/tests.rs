@@ -19,7 +19,7 @@ fn messages(mut octets: &[u8]) -> Vec<&[u8]> {
     messages
 }
 
-/// An answer that tells which search it belongs to.
+/// Builds a response whose text identifies the search that it belongs to.
 fn answer(message_id: u32, op: u8, text: &str) -> Vec<u8> {
     let mut operation = Vec::new();
     element::put_header(&mut operation, op, text.len());
@@ -87,7 +87,7 @@ proptest! {
 }
 
 #[test]
-fn an_abandon_and_a_cancel_name_the_clients_own_operation() {
+fn abandon_and_cancel_target_only_the_clients_own_operation() {
     let mut shared = Multiplexer::default();
     let [mine, other] = [7, 8].map(|client| peek(&sent(&mut shared, client, &search(5, "dc=a"))).message_id);
     let cancel = sent(&mut shared, 7, &build::cancel(6, 5));
@@ -122,7 +122,7 @@ fn a_client_may_leave_in_the_middle_of_an_answer() {
 }
 
 #[test]
-fn everybody_gets_a_notification_and_controls_stay() {
+fn every_client_receives_an_unsolicited_notification_and_controls_are_preserved() {
     let mut shared = Multiplexer::default();
     let request = edit::with_control(&search(5, ""), &peek(&search(5, "")), b"1.2", &control::encoded(b"1.2", None));
     let upstream = sent(&mut shared, 7, &request.unwrap());
@@ -139,7 +139,7 @@ fn everybody_gets_a_notification_and_controls_stay() {
 }
 
 #[test]
-fn abandons_go_in_small_batches_and_free_their_places_when_the_directory_has_them() {
+fn abandons_are_sent_in_small_batches_and_stay_outstanding_until_the_ping_is_answered() {
     let mut shared = Multiplexer::default();
     (1..=20).for_each(|id| drop(sent(&mut shared, 7, &search(id, "dc=a"))));
     shared.leave(&7);
@@ -154,7 +154,7 @@ fn abandons_go_in_small_batches_and_free_their_places_when_the_directory_has_the
 }
 
 #[test]
-fn an_abandoned_request_ends_with_the_message_that_has_begun() {
+fn a_partly_delivered_message_is_completed_after_its_request_is_abandoned() {
     let mut shared = Multiplexer::default();
     let id = peek(&sent(&mut shared, 7, &search(5, "dc=a"))).message_id;
     let long = answer(id, op::SEARCH_RESULT_ENTRY, &"x".repeat(WHOLE_ANSWER_BYTES));
@@ -167,7 +167,7 @@ fn an_abandoned_request_ends_with_the_message_that_has_begun() {
 }
 
 #[test]
-fn message_ids_begin_again_without_those_in_use() {
+fn message_ids_wrap_around_and_skip_those_in_use() {
     let mut shared = Multiplexer::default();
     let next = |shared: &mut Multiplexer<u8>| peek(&sent(shared, 7, &search(5, "dc=a"))).message_id;
     assert_eq!([next(&mut shared), next(&mut shared)], [1, 2]);

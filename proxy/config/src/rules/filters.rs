@@ -2,7 +2,8 @@
 
 use crate::problem::Report;
 
-/// Warns of a placeholder for the login, as in `(uid=%s)`. bindproxy takes it literally, so the filter matches nobody.
+/// Warns about a placeholder for the login name, as in `(uid=%s)`. bindproxy takes it literally, so the filter matches
+/// no user.
 pub(super) fn check_placeholders(path: &str, filter: &str, remedy: &str, report: &mut Report) {
     if let Some(placeholder) = placeholder_in(filter) {
         let cause = format!("`{}` looks like a placeholder, but is searched for literally", placeholder.escape_debug());
@@ -12,7 +13,7 @@ pub(super) fn check_placeholders(path: &str, filter: &str, remedy: &str, report:
 
 /// A placeholder stands for a whole value, or for a whole part of a DN, an address or a substring filter.
 fn placeholder_in(filter: &str) -> Option<&str> {
-    // `{SASL}` and its like name the scheme of a stored password.
+    // `{SASL}` and similar prefixes name the scheme of a stored password, and are not placeholders.
     let assertions = filter.split(['(', ')']).filter(|item| !item.to_ascii_lowercase().starts_with("userpassword"));
     let values = assertions.filter_map(|item| Some(item.split_once('=')?.1));
     values.flat_map(|value| value.split(['=', '*', '@', ','])).map(str::trim).find(|part| is_placeholder(part))
@@ -34,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_placeholders_of_other_programs_are_found() {
+    fn placeholders_from_other_programs_are_detected() {
         let all =
             "%s %u %[1]s %{user} %uid %USERNAME% {0} {login} {{username}} {{.Username}} ${user} $login ? <user> #uid#";
         for placeholder in all.split(' ') {
@@ -46,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn ordinary_values_are_no_placeholders() {
+    fn ordinary_values_are_not_mistaken_for_placeholders() {
         for filter in [
             "(objectClass=person)",
             "(!(sAMAccountName=*$))",

@@ -97,7 +97,7 @@ fn state_file(config: &Config, report: &mut Report) {
 /// `firstTTLSeconds <= ttlSeconds <= maxTTLSeconds`.
 fn ttls(cache: &Cache, report: &mut Report) {
     let (first, ttl, max) = (cache.first_ttl_seconds, cache.ttl_seconds, cache.max_ttl_seconds);
-    // A zero is reported elsewhere. This rule would demand another zero.
+    // A TTL of zero is reported elsewhere. This rule would wrongly advise setting the other TTL to zero too.
     if first > ttl && ttl.0 > 0 {
         report.problem(
             "cache.firstTTLSeconds",
@@ -156,9 +156,10 @@ fn network(report: &mut Report, path: impl Into<String>, text: &str) -> Option<C
     None
 }
 
-/// Checks a network whose headers are believed. `harm` is what a stranger could do if it were everything.
+/// Checks a network whose headers the proxy trusts. `harm` describes what an attacker could do if the network covered
+/// all addresses.
 fn trusted_network(report: &mut Report, path: String, text: &str, harm: &str) {
-    // Some write everything as two halves.
+    // Also catch a /1 prefix, because some users write "all addresses" as two halves.
     if network(report, &path, text).is_some_and(|network| network.prefix() <= 1) {
         let cause = format!("{text} trusts every address, so a forged header {harm}");
         report.warning(path, &[], cause, "list only the addresses of the hosts that send the header");

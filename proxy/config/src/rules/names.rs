@@ -21,7 +21,7 @@ const ESCAPES: [(char, char); 13] = [
     ('\u{2029}', 'P'),
 ];
 
-/// Returns the cause and the remedy if `text` has an invisible character. In double quotes, YAML reads the `\b` of
+/// Returns the cause and the fix if `text` has an invisible character. In double quotes, YAML reads the `\b` of
 /// `"CORP\bindproxy"` as a backspace, and the proxy would bind with a name that does not exist.
 pub(super) fn escaped(text: &str) -> Option<(String, String)> {
     let letter = |c: char| ESCAPES.iter().find_map(|(meant, letter)| (*meant == c).then_some(*letter));

@@ -9,7 +9,7 @@ use crate::problem::Report;
 use crate::tree::{quoted, without_password};
 use crate::{ClientTls, HostPort, TlsVersion};
 
-/// The fields of a server, as far as the rules for upstreams and targets agree.
+/// The fields that upstreams and relay targets have in common, and that the same rules check.
 pub(super) struct ServerFields<'a, Mode> {
     pub(super) kind: Kind,
     pub(super) path: &'a str,
@@ -112,7 +112,7 @@ impl<Mode> ServerFields<'_, Mode> {
         }
     }
 
-    /// Returns the remedy for a host that is a URL. `rest` follows its `://`.
+    /// Returns the fix for a host that is a URL. `rest` follows its `://`.
     fn instead_of_url(&self, scheme: &str, rest: &str) -> String {
         let authority = rest.split(['/', '?']).next().unwrap_or_default();
         if scheme == "ldapi" {
@@ -211,7 +211,7 @@ fn first_of_several(host: &str) -> Option<&str> {
     items().next().filter(|first| is_server(first) && items().filter(is_server).count() > 1)
 }
 
-/// Returns the line for a host as it is written in front of a port.
+/// Returns the configuration line to suggest for a host that was written together with a port.
 fn host_line(host: &str) -> String {
     match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
         Some(address) => format!("`host: \"{}\"`", address.escape_debug()),
@@ -234,7 +234,7 @@ fn tls_fields<Mode>(tls: &ClientTls<Mode>) -> [(&'static str, bool); 7] {
         ("caFile", ca_file.is_some()),
         ("pinnedCertificateFile", pinned_certificate_file.is_some()),
         ("serverName", server_name.is_some()),
-        // The default cannot be told from an absent field, and is harmless.
+        // The default value cannot be distinguished from an absent field, and is harmless.
         ("minVersion", *min_version != TlsVersion::V12),
         ("keyExchange", !key_exchange.is_default()),
         ("certificateFile", certificate_file.is_some()),

@@ -18,7 +18,7 @@ pub(super) fn check(sources: &[Source], report: &mut Report) {
     }
 }
 
-/// Checks the two texts that the help desk reads. `example` is a good name.
+/// Checks the name and the hint that are shown to the help desk. `example` is a valid name to suggest.
 pub(super) fn name_and_hint(path: &str, name: &str, hint: Option<&str>, example: &str, report: &mut Report) {
     let lines = hint.into_iter().flat_map(str::lines).map(|line| ("hint", line));
     for (field, text) in std::iter::once(("name", name)).chain(lines) {

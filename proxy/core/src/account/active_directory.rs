@@ -32,7 +32,7 @@ pub(super) const STATE_ATTRIBUTES: &[&str] = &[
 ];
 pub(super) const DOMAIN_POLICY_ATTRIBUTES: [&str; 3] =
     ["lockoutThreshold", "lockOutObservationWindow", "lockoutDuration"];
-/// The same in a password settings object.
+/// The lockout policy attributes of a password settings object.
 pub(super) const POLICY_ATTRIBUTES: [&str; 3] =
     ["msDS-LockoutThreshold", "msDS-LockoutObservationWindow", "msDS-LockoutDuration"];
 pub(super) const POLICY_REFERENCE: &str = "msDS-ResultantPSO";
@@ -67,9 +67,10 @@ pub(super) fn facts<'e>(
     let last_under = policy.enforced.limits().zip(last_failure);
     let counting = last_under.is_none_or(|(enforced, last)| enforced.counts(last, now));
     let failures = count.map(|count| if counting { count } else { 0 });
-    // A read-only controller passes the passwords that it has not cached to a writable one, and its own counter stands
-    // still. If we believed its 0, guesses would lock the account at the writable one. It is believed only if it has
-    // counted a failure since the last change, because a change removes the password from its cache.
+    // A read-only controller forwards the passwords that it has not cached to a writable controller, and its own
+    // failure count does not change. If the proxy trusted that 0, guesses would lock the account at the writable
+    // controller. The count is trusted only if it includes a failure since the last password change, because a change
+    // removes the password from the controller's cache.
     let is_cached = failures > Some(0) && change.time().is_some_and(|changed| Some(changed) < last_failure);
     let lock = match (flags, time("lockoutTime"), policy.in_force().and_then(|policy| policy.lock_time)) {
         (None, _, _) => Lock::Hidden,
@@ -96,8 +97,8 @@ pub(super) fn facts<'e>(
 /// Returns `badPwdCount`, or `None` if it is hidden.
 ///
 /// The attribute is not replicated, so it is also absent at a controller where the account was neither created nor
-/// used. No filter tells that from a missing right. We take it for 0 only if the attributes that come with it are
-/// absent too, and a controller of the domain has shown the counter of some account.
+/// used. No filter distinguishes that from a missing permission. It is treated as 0 only if its companion attributes
+/// are absent too, and a controller of the domain has shown the failure count of some account.
 fn count(visible: VisibleEntry<'_>, directory: &Directory) -> Option<u32> {
     let has = |name: &str| visible.entry.text(name).is_some();
     match visible.count(FAILURE_COUNTER) {
@@ -155,7 +156,7 @@ pub(super) fn policy(entry: &Entry, [threshold, window, duration]: [&str; 3]) ->
     }))
 }
 
-/// Parses a negative number of 100 ns. The lowest number means "without end".
+/// Parses an interval, stored as a negative number of 100 ns units. The lowest number means "forever".
 fn interval(text: &str) -> Option<Option<Duration>> {
     let units: i64 = text.parse().ok()?;
     let finite = (units != i64::MIN).then(|| Duration::from_micros(units.unsigned_abs() / 10));

@@ -22,11 +22,11 @@ pub struct Options<'a> {
 #[derive(Clone, Copy, Debug)]
 pub enum Survey<'a> {
     Known(&'a Directory),
-    /// It has failed, or the proxy reads no accounts.
+    /// The survey has failed, or the proxy reads no accounts.
     Unread,
-    /// The server takes no binds.
+    /// The server does not accept binds.
     Down,
-    /// The first one has not ended.
+    /// The first survey has not finished.
     Pending,
 }
 
@@ -55,7 +55,8 @@ pub fn assess(options: &Options<'_>, survey: Survey<'_>, observed: Observed) -> 
     }
 }
 
-/// Returns the verdict for the whole cluster. `weakest` is that of the weakest other member, if it is not safe.
+/// Returns the verdict for the whole cluster. `weakest` is the worst verdict among the other members, if any of them is
+/// not safe.
 pub fn of_cluster(own: Safety, weakest: Option<Safety>, is_bypassed: bool) -> Safety {
     match own {
         Safety::NoLockout => own,
@@ -77,7 +78,7 @@ fn of_server(options: &Options<'_>, directory: Option<&Directory>, observed: Obs
     // depend on the real threshold, so they must not rely on a policy that only seems never to lock.
     let needs_threshold = soft_lockout.is_some() || !readable.is_some_and(Directory::is_tracked);
     let lockout = lockout.filter(|_| !(needs_threshold && directory.is_some_and(Directory::may_lock_unseen)));
-    // Nothing that is hidden matters where no policy locks.
+    // Hidden attributes do not matter if no policy locks accounts.
     let hides_policy = directory.is_some_and(Directory::has_hidden_policy);
     let predicted = match (lockout, gap) {
         (Some(Lockout::After(_)), _) if options.in_shadow => Safety::Shadow,
@@ -91,14 +92,16 @@ fn of_server(options: &Options<'_>, directory: Option<&Directory>, observed: Obs
     };
     let covers_hidden = directory.is_some_and(|it| it.policies.configured_covers_hidden);
     match predicted {
-        // The policy of invisible accounts is probably invisible too, so only the configuration can say that none locks.
+        // The policy of invisible accounts is probably invisible too, so only the configuration can establish that no
+        // policy locks them.
         Safety::NoLockout if invisible_accounts && !covers_hidden => unprotected(UnprotectedReason::InvisibleAccounts),
         Safety::Safe { .. } | Safety::PolicyUnreadable if invisible_accounts => {
             unprotected(UnprotectedReason::InvisibleAccounts)
         }
         Safety::Safe { .. } if unrecognized_rejection => unprotected(UnprotectedReason::UnrecognizedRejection),
         Safety::Safe { .. } if different_key => unprotected(UnprotectedReason::DifferentKey),
-        // Other domains come last. They are no known risk, and must not hide one, such as a threshold of 1 in this domain.
+        // Check other domains last. They are not a known risk, and must not mask a known one, such as a threshold of 1
+        // in this domain.
         Safety::Safe { .. } | Safety::NoLockout if readable.is_some_and(|it| has_other_domains(it, soft_lockout)) => {
             unprotected(UnprotectedReason::OtherDomains)
         }
@@ -126,7 +129,7 @@ pub fn worst_gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> O
         | UnprotectedReason::DifferentSoftLockout
         | UnprotectedReason::SeparatedMember => Some(0),
         UnprotectedReason::HiddenPolicy | UnprotectedReason::EarlyLockout => Some(1),
-        // It says nothing about the accounts of this directory.
+        // This gap does not affect the accounts of this directory.
         UnprotectedReason::OtherDomains => None,
         // Only soft lockout needs the failure count and each account's own threshold.
         UnprotectedReason::ReadOnlyController | UnprotectedReason::MaskedPolicy => soft_lockout.map(|_| 2),
@@ -154,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn an_observation_overrides_a_safe_prediction_but_hides_no_known_risk() {
+    fn observed_traffic_overrides_a_safe_prediction_but_does_not_mask_a_known_risk() {
         use UnprotectedReason::{DifferentKey, InvisibleAccounts, UnrecognizedRejection};
         let nothing = Observed::default();
         for (observed, gap, matters_without_lockout) in [
@@ -171,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn invisible_accounts_are_no_risk_if_the_configuration_says_that_no_hidden_policy_locks() {
+    fn invisible_accounts_are_not_a_risk_if_the_configuration_says_no_hidden_policy_locks() {
         let observed = Observed { invisible_accounts: true, ..Observed::default() };
         for (lockout, is_at_risk) in [(Some(Lockout::Never), false), (after(5), true)] {
             let mut directory = Directory::new(Kind::OpenLdap, lockout);
@@ -181,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn with_pass_through_authentication_the_ttl_decides() {
+    fn with_pass_through_authentication_lockout_safety_depends_on_the_ttl() {
         let directory = Directory { passes_through: true, ..Directory::new(Kind::OpenLdap, after(3)) };
         assert_eq!(assessed(&directory, Observed::default()).reason(), "ThresholdTooLow");
     }

@@ -9,7 +9,7 @@ use super::time::DirectoryTime;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClockLead(pub i64);
 
-/// The time that a directory has written for a failed bind of ours.
+/// The timestamp that a directory has recorded for a failed bind that the proxy forwarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockSample {
     pub written: DirectoryTime,
@@ -28,9 +28,9 @@ impl ClockLead {
         DirectoryTime(DirectoryTime::of_unix(since_1970).0.saturating_add(self.0))
     }
 
-    /// Returns this lead if it agrees with the sample, or else the smallest one that does. With too large a lead,
+    /// Returns this lead if it agrees with the sample, or else the smallest lead that does. With too large a lead,
     /// failures would look as if they had left the window while the directory still counts them, and the next guess
-    /// could lock.
+    /// could lock the account.
     pub fn corrected(self, ClockSample { written, elapsed }: ClockSample, since_1970: Duration) -> Self {
         if (written.before(TIMESTAMP_ROUNDING)..=written.after(elapsed + TIMESTAMP_ROUNDING))
             .contains(&self.time(since_1970))
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_clock_lead_stays_until_the_time_of_a_failure_contradicts_it() {
+    fn the_clock_lead_is_kept_until_a_failure_timestamp_contradicts_it() {
         let corrected = |lead: i64, written| {
             let sample =
                 ClockSample { written: DirectoryTime::from_unix_seconds(written), elapsed: Duration::from_secs(2) };

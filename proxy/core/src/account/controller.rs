@@ -1,4 +1,4 @@
-//! Tells the roles of a domain controller: whether it is read-only, and whether it is the PDC emulator.
+//! Determines the roles of a domain controller: whether it is read-only, and whether it is the PDC emulator.
 
 use bindproxy_codec::search::{Entry, Search};
 
@@ -6,13 +6,13 @@ use bindproxy_codec::search::{Entry, Search};
 pub const NAME: &str = "dsServiceName";
 /// The attribute of the domain's entry with the [`NAME`] of its PDC emulator ([MS-ADTS] 3.1.1.1.11).
 pub(super) const PDC_EMULATOR: &str = "fSMORoleOwner";
-/// It is not replicated, so each controller has its own.
+/// This attribute is not replicated, so each controller has its own count.
 pub(super) const FAILURE_COUNTER: &str = "badPwdCount";
 const READ_ONLY: &str = "msDS-isRODC";
 /// LDAP_CAP_ACTIVE_DIRECTORY_PARTIAL_SECRETS_OID ([MS-ADTS] 3.1.1.3.4.3).
 const PARTIAL_SECRETS: &str = "1.2.840.113556.1.4.1920";
 
-/// Returns the search for the role of the controller with this [`NAME`]. Samba's rootDSE does not tell it.
+/// Returns the search for the role of the controller with this [`NAME`]. Samba's rootDSE does not report the role.
 pub fn role_search(name: &str) -> Search {
     Search::of_entry(name, &[READ_ONLY])
 }

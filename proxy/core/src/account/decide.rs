@@ -1,8 +1,8 @@
-//! Decides by the state of an account for how long a wrong password is remembered.
+//! Decides from the state of an account how long an incorrect password stays cached.
 //!
-//! A failure is stored with the *password version* that the account showed. While that stays the same, the password
-//! cannot have become right, so the phone's old one need not be tried again after each TTL. When it changes, the
-//! failure ends at once.
+//! A failure is stored with the account's current *password version*. While that version stays the same, the password
+//! cannot have become correct, so a phone's old password need not be retried after each TTL. When the version changes,
+//! the failure expires immediately.
 
 use std::time::Duration;
 
@@ -10,16 +10,16 @@ use super::lockout::TIMESTAMP_ROUNDING;
 use super::state::{AccountState, AccountStatus, Lock, PasswordVersion, UnknownStatus};
 use super::time::DirectoryTime;
 
-/// The decision about a password that is remembered as wrong.
+/// The decision about a bind with a known-bad password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RetryDecision {
-    /// The account shows that nothing has changed.
+    /// The account state shows that nothing has changed.
     StillWrong,
-    /// Nothing is known that would end the failure.
+    /// Nothing suggests that the cached failure is outdated.
     Refuse,
-    /// Its TTL is over.
+    /// The failure's TTL has expired.
     Retry,
-    /// The account has changed, or may have: the earlier failures of the name get a new chance too.
+    /// The account has changed, or may have. The other cached failures for the name may be retried too.
     NewChance,
 }
 
@@ -29,32 +29,32 @@ impl RetryDecision {
     }
 }
 
-/// A remembered failure whose password is sent again.
+/// A cached failure whose password is sent again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RememberedFailure {
     /// The state of the account under which the password failed.
     pub password_version: PasswordVersion,
-    /// False if it has ended, by its TTL or early. Each [`RetryDecision::StillWrong`] moves that end.
+    /// False if the failure has expired, by its TTL or early. Each [`RetryDecision::StillWrong`] extends its lifetime.
     pub is_live: bool,
     /// Time since the directory last checked the password.
     pub age: Duration,
 }
 
-/// What a read says about the failures that are remembered for a name.
+/// What a read of the account implies for the cached failures of a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CurrentVersion {
     version: PasswordVersion,
-    /// The version of the refusals for an expired password.
+    /// The version under which rejections for an expired password are stored.
     of_expiry: Option<PasswordVersion>,
-    /// True if nothing but a change of the version can have made a wrong password right.
+    /// True if an incorrect password can have become correct only through a change of the version.
     is_conclusive: bool,
 }
 
-/// Even under an unchanged version, a wrong password is tried again after this time. The password may be kept where no
-/// attribute shows its change, and a right one would otherwise be refused for ever.
+/// Even if the version is unchanged, a known-bad password is retried after this time. The password may be stored where
+/// no attribute shows its change, and a correct password would otherwise be rejected forever.
 const MAX_FAILURE_AGE: Duration = Duration::from_secs(86_400);
 
-/// These bits are set in a stored password version to mark a failure that holds for its TTL at most.
+/// These bits are set in a stored password version to mark a failure that is valid for at most its TTL.
 const FOR_TTL_BITS: u64 = 0xFFFF << 48;
 
 /// Returns the version to store with a failure that ends with its TTL, or earlier when `version` changes.
@@ -64,20 +64,20 @@ pub(crate) fn for_ttl(version: PasswordVersion) -> PasswordVersion {
 }
 
 impl CurrentVersion {
-    /// The directory has no account of the name. It may have one at the next read.
+    /// The directory has no account with this name. The account may exist at the next read.
     pub(crate) const NOBODY: Self =
         Self { version: PasswordVersion::NO_ACCOUNT, of_expiry: None, is_conclusive: false };
 
     /// `changes_unseen` says that the password is known to have changed under this same version.
     pub fn of(state: &AccountState, changes_unseen: bool) -> Self {
-        // An unchanged version proves nothing if changes do not show, or if the entry was edited: an administrator may
-        // have lifted an access rule under which OpenLDAP refused Alice's right password.
+        // An unchanged version proves nothing if password changes are not visible, or if the entry was edited: an
+        // administrator may have removed an access rule that made OpenLDAP reject the correct password.
         let is_conclusive = state.shows_changes() && !changes_unseen && !state.is_edited_since_failure;
         let of_expiry = state.expired_password.map(|expired| expired.version(state.password_version));
         Self { version: state.password_version, of_expiry, is_conclusive }
     }
 
-    /// Returns whether a failure under `version` holds, or `None` if its TTL decides.
+    /// Returns whether a failure stored under `version` is still valid, or `None` if that depends on its TTL.
     #[inline]
     pub fn holds(self, version: PasswordVersion) -> Option<bool> {
         let current = match self.of_expiry {
@@ -97,7 +97,7 @@ pub(crate) fn is_same(stored: PasswordVersion, current: PasswordVersion) -> bool
     stored == current || stored == for_ttl(current)
 }
 
-/// Decides about a password that is remembered as wrong.
+/// Decides whether to retry a known-bad password.
 pub fn repeated(remembered: &RememberedFailure, current_version: CurrentVersion) -> RetryDecision {
     let RememberedFailure { password_version, is_live, age } = *remembered;
     match current_version.holds(password_version) {
@@ -122,7 +122,7 @@ pub(crate) fn age_of_reset(state: &AccountState) -> Option<Duration> {
         .then(|| state.read_at.since(changed))
 }
 
-/// For how long to remember the password of a bind that was answered with a 49 that gives no reason.
+/// How long to cache the password of a bind that failed with result code 49 and no further reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retention {
     /// The directory did not check the password.
@@ -134,8 +134,8 @@ pub enum Retention {
     Briefly,
     /// For the TTL of a failure without account state.
     PlainTtl,
-    /// For `firstTTLSeconds` at first, and the same for a known-good password as for any other. The account may be
-    /// locked, and any difference would show an attacker which guess was correct.
+    /// Initially for `firstTTLSeconds`, whether or not the password was known-good. The account may be locked, and any
+    /// difference would show an attacker which guess was correct.
     AsIfUnknown,
 }
 
@@ -149,15 +149,15 @@ impl Retention {
         }
     }
 
-    /// Returns true if the state of the account explains why a good password was refused. Such a refusal is no sign
-    /// that the server's password backend is down.
+    /// Returns true if the state of the account explains why a known-good password was rejected. Such a rejection does
+    /// not indicate that the server's password backend is down.
     pub(crate) fn is_explained_by_state(self) -> bool {
         self != Self::PlainTtl
     }
 }
 
-/// The time in which a directory finishes a write. Until then a plugin may not have counted a failure, replicas may disagree
-/// about a change, and a second change may carry the same time.
+/// The time that a directory needs to finish a write. Until then, a plugin may not have counted a failure, replicas may
+/// disagree about a change, and a second change may get the same timestamp.
 pub(crate) const SETTLING_TIME: Duration = Duration::from_secs(2);
 
 /// Returns true if the password was changed a moment ago.
@@ -165,8 +165,8 @@ pub(crate) fn is_settling(state: &AccountState) -> bool {
     state.changed.time().is_some_and(|changed| state.read_at.since(changed) < SETTLING_TIME)
 }
 
-/// A bind that was answered with a 49 that gives no reason, with the states that were read before and after it on its
-/// connection.
+/// A bind that failed with result code 49 and no further reason, with the account states that were read before and
+/// after it on the same connection.
 #[derive(Clone, Copy, Debug)]
 pub struct Refused<'a> {
     pub before: Option<&'a AccountState>,
@@ -174,20 +174,21 @@ pub struct Refused<'a> {
     /// The time from the bind to the read after it.
     pub elapsed: Duration,
     pub was_right: WasRight,
-    /// True if the bind has waited out the last change, so that a second one would show under another version.
+    /// True if the bind came long enough after the last password change that a second change would produce a different
+    /// version.
     pub is_change_settled: bool,
 }
 
-/// Whether a password that has failed was right before.
+/// Whether a password that has failed was correct earlier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WasRight {
     No,
-    /// Under this state of the account, if that was read.
+    /// The password was correct under this password version, if the version was read.
     Yes(Option<PasswordVersion>),
 }
 
 impl Refused<'_> {
-    /// Returns true if the directory is seen to have counted the failure.
+    /// Returns true if the account state shows that the directory has counted the failure.
     pub(crate) fn was_counted(&self) -> bool {
         let after = self.after;
         match (self.before, after.last_failure) {
@@ -197,16 +198,17 @@ impl Refused<'_> {
         }
     }
 
-    /// Returns true if the failure may be among those that have locked the account. Where the counter is hidden, that goes
-    /// for a former password, and for any that was sent while the account was open.
+    /// Returns true if the failure may be among those that locked the account. If the failure count is hidden, this
+    /// applies to a former password, and to any password that was sent while the account was not locked.
     pub(crate) fn may_have_locked(&self) -> bool {
         let may_count =
             self.was_counted() || (self.after.failures.is_none() && (self.was_open() || self.is_former_password()));
         self.after.lock.is_in_force() && may_count
     }
 
-    /// Returns true if the password is taken for a wrong one that has helped to lock the account, although the lock hides
-    /// that. Its timing alone is no proof: Alice may log in with her right password just after the Wi-Fi has locked her out.
+    /// Returns true if the password is assumed to be an incorrect one that contributed to the lockout, although the
+    /// lockout hides the real result. Timing alone is no proof: a user may log in with the correct password just after
+    /// a Wi-Fi client has locked the account.
     pub(crate) fn has_helped_to_lock(&self) -> bool {
         let is_failure = if self.is_former_password() {
             self.was_open() || self.was_counted()
@@ -220,7 +222,7 @@ impl Refused<'_> {
         self.before.is_some_and(|before| !before.lock.is_in_force())
     }
 
-    /// Returns true if this is a former password: it was right until a change that the account shows.
+    /// Returns true if this is a former password: it was correct until a change that is visible in the account.
     pub(crate) fn is_former_password(&self) -> bool {
         matches!(self.was_right, WasRight::Yes(Some(version)) if version != self.after.password_version)
     }
@@ -230,15 +232,15 @@ impl Refused<'_> {
         self.after.last_failure.filter(|last| self.before.is_some_and(|before| before.last_failure < Some(*last)))
     }
 
-    /// Returns for how long the refusal makes the password wrong.
+    /// Returns how long to cache the rejected password.
     pub fn retention(&self) -> Retention {
         let after = self.after;
         if self.was_unchecked() {
             return Retention::Nothing;
         }
-        // A good password that fails although no change shows may have met an outage of the password backend. Tied to
-        // the version, Alice's right password would be refused for a day. Nor is a failure tied to the version without
-        // a read from before the bind, unless it is that of a former password.
+        // A known-good password that fails without a visible change may have hit an outage of the password backend. If
+        // the failure were tied to the version, the correct password would be rejected for a day. A failure is also not
+        // tied to the version without a read from before the bind, unless the password is a former one.
         if !self.is_former_password() && (self.before.is_none() || self.was_right != WasRight::No) {
             return Retention::PlainTtl;
         }
@@ -253,7 +255,7 @@ impl Refused<'_> {
         Retention::UntilChange(after.password_version)
     }
 
-    /// Returns for how long to repeat FreeIPA's refusal of an account that has no grace login left.
+    /// Returns how long to cache FreeIPA's rejection of an account that has no grace logins left.
     pub(crate) fn retention_for_expiry(&self) -> Retention {
         // An administrator may have lifted the expiry between the bind and the read.
         let Some(expired) = self.after.expired_password else { return Retention::Briefly };
@@ -271,8 +273,8 @@ impl Refused<'_> {
 
     /// Returns true if the directory has refused the bind without checking the password.
     ///
-    /// OpenLDAP answers a locked account like a wrong password, and records no failure then. If we remembered that,
-    /// Alice's right password would still be refused when the lock is over.
+    /// OpenLDAP responds to a locked account as it does to an incorrect password, and records no failure. If the proxy
+    /// cached that response, the correct password would still be rejected after the lockout ends.
     fn was_unchecked(&self) -> bool {
         let after = self.after;
         if !after.directory.hides_locks() {
@@ -285,19 +287,20 @@ impl Refused<'_> {
             && (refuses_without_checking(before) || refuses_without_checking(after) || has_lock_just_ended(after))
     }
 
-    /// Alice's account at OpenDJ is disabled for her leave, and gets a new password. Her phone's failures count all the same,
-    /// and would lock it unless they are remembered. But a guess at the same moment must not make her right password wrong.
+    /// For example, an OpenDJ account is disabled during the user's leave, and gets a new password. The failures from
+    /// the user's phone still count, and would lock the account unless they are cached. But a concurrent guess must not
+    /// cause the correct password to be cached as known-bad.
     fn was_counted_while_barred(&self) -> bool {
         let after = self.after;
         let is_right = self.was_right == WasRight::Yes(Some(after.password_version));
         after.directory.counts_while_barred() && !after.lock.is_in_force() && !is_right && self.was_counted()
     }
 
-    /// Returns true if the refusal may not belong to the version that was read after it.
+    /// Returns true if the rejection may not apply to the version that was read after it.
     ///
-    /// The password may have been set between the two reads, or set again within the same second, and be right by now.
-    /// Or another bind has locked the account meanwhile, and OpenLDAP has refused this one for that. In each case the
-    /// right password could be refused for a day, so the failure is remembered only briefly.
+    /// The password may have been set between the two reads, or set again within the same second, and be correct by
+    /// now. Or another bind locked the account in the meantime, and OpenLDAP rejected this bind because of the lockout.
+    /// In each case the correct password could be rejected for a day, so the failure is cached only briefly.
     fn may_be_outdated(&self) -> bool {
         let after = self.after;
         let was_locked_meanwhile = after.directory.hides_locks() && after.lock.is_in_force();
@@ -320,8 +323,8 @@ fn refuses_without_checking(state: &AccountState) -> bool {
         )
 }
 
-/// Returns true if a lock may have still been in force when the bind arrived. A lock whose time is over stays in the
-/// entry until a bind is checked, or a little longer at a consumer.
+/// Returns true if a lockout may still have been in effect when the bind arrived. An expired lockout stays in the entry
+/// until the directory checks a bind, or a little longer on a consumer.
 fn has_lock_just_ended(state: &AccountState) -> bool {
     let lock_time = state.policy.limits().and_then(|policy| policy.lockout);
     let is_recent = |(last, lock)| state.read_at.since(last) < lock + 2 * TIMESTAMP_ROUNDING;
@@ -372,7 +375,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_remembered_password_is_refused_until_the_account_changes() {
+    fn a_known_bad_password_is_rejected_until_the_account_changes() {
         use RetryDecision::{NewChance, Refuse, Retry, StillWrong};
         let state = |changed| account(Kind::OpenLdap, changed, 1, Lock::Open);
         let read = |changed| CurrentVersion::of(&state(changed), false);
@@ -404,7 +407,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_account_state_decides_how_long_a_bare_49_is_remembered() {
+    fn the_account_state_determines_how_long_a_result_49_without_a_reason_is_cached() {
         use Retention::{Briefly, ForTtl, Nothing, PlainTtl, UntilChange};
         use WasRight::{No, Yes};
         let openldap = |changed, failures, lock| account(Kind::OpenLdap, changed, failures, lock);

@@ -1,4 +1,4 @@
-//! Works out the policy of the accounts that name none.
+//! Determines the default password policy, which applies to accounts that name no policy.
 //!
 //! OpenLDAP before 2.7 names it only in `cn=config`, which the service account can rarely read. The proxy then
 //! *presumes* that it is one of the policies that it can list.
@@ -53,15 +53,16 @@ pub fn note_generated(directory: &mut Directory, dn: &str) {
     };
 }
 
-/// Reports a default policy that may be hidden. `named` are the policies that entries name for themselves.
+/// Reports a default policy that may be hidden. `named` are the policies that entries reference explicitly.
 pub fn report_if_hidden(directory: &mut Directory, named: &[String]) {
     let policies = &mut directory.policies;
     if policies.configured.is_some() {
         return;
     }
-    // A policy that never locks, and that an account names, exempts that account from another one. If it passed for the
-    // default, the proxy would throttle no guesses, and would take locked accounts for open. One that writes locks is
-    // the exception: if it is the default after all, its accounts would be reported as locked.
+    // A policy that never locks, and that an account names, exists to exempt that account from another policy. If it
+    // were mistaken for the default, the proxy would throttle no guesses, and would treat locked accounts as not
+    // locked. The exception is a policy that writes lock timestamps: if it is the default after all, its accounts would
+    // be reported as locked.
     let is_named = |dn: &Vec<u8>| named.iter().any(|other| policy::folded(other) == *dn);
     if policies.is_default_presumed
         && policies.strictest() == Some(Lockout::Never)

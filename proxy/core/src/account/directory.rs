@@ -17,14 +17,15 @@ use super::time::DirectoryTime;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Directory {
     pub kind: Kind,
-    /// The entries below which password policies and names that are no DN are searched.
+    /// The entries below which the proxy searches for password policies and for bind names that are not DNs.
     pub base_dns: Vec<String>,
-    /// True if `directory.baseDNs` names them.
+    /// True if the base DNs come from `directory.baseDNs`.
     pub has_configured_bases: bool,
     pub naming_contexts: Vec<String>,
-    /// The base DNs that show no account, although another one does. They are either empty or hidden.
+    /// The base DNs under which no account is visible, although accounts are visible under another base DN. They are
+    /// either empty or hidden.
     pub bases_without_accounts: Vec<String>,
-    /// The subtrees whose policy masks those of their accounts.
+    /// The subtrees whose password policy masks the accounts' own policies in search results.
     pub masking_subtrees: Vec<String>,
     /// When the service account stops working.
     pub own_expiry: Option<Expiry>,
@@ -40,46 +41,46 @@ pub struct Directory {
     pub expiry: Vec<ExpiryPolicy>,
     /// `passwordExp` in `cn=config` of 389 DS, if it can be read.
     pub has_global_expiry: Option<bool>,
-    /// Those of FreeIPA.
+    /// The grace login limits of FreeIPA's password policies.
     pub grace_limits: GraceLimits,
-    /// The reason if the reader account can read no account at all.
+    /// An error with the reason if the service account cannot read any account.
     pub readable: Result<(), Unreadable>,
     /// What the policy discovery has found to be hidden or unknown, for at least one account.
     pub gaps: BTreeSet<UnprotectedReason>,
-    /// For the gaps that an account has shown, the DN of one.
+    /// For each gap that was found in an account, the DN of one such account.
     pub gap_examples: BTreeMap<UnprotectedReason, String>,
     /// True if the policy discovery has found an account that hides which policy it names.
     pub hides_policy_references: bool,
-    /// The attributes that were seen with a value. For any other, the reader account may have the right to search it
-    /// but not to read it, so a filter that works does not prove that a missing value is really absent.
+    /// The attributes that were seen with a value. For any other attribute, the service account may have permission to
+    /// search it but not to read it, so a working filter does not prove that a missing value is really absent.
     pub shown: BTreeSet<&'static str>,
-    /// True if the time of a password's change is known. 389 DS may tell only that of the entry.
+    /// True if the time of a password change is known. 389 DS may report only when the entry was last modified.
     pub tracks_passwords: bool,
-    /// The lead of the directory's clock over this host's. `None` if the directory does not tell its time.
+    /// The lead of the directory's clock over this host's. `None` if the directory does not report its time.
     pub clock_lead: Option<ClockLead>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Expiry {
     pub at: DirectoryTime,
-    /// False if the account itself expires.
+    /// True if the password expires, and false if the account itself does.
     pub is_of_password: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Domain {
-    /// As in `corp.example`.
+    /// The DNS name of the domain, such as `corp.example`.
     pub dns: String,
-    /// As in `CORP`; empty until it was read.
+    /// The NetBIOS name of the domain, such as `CORP`; empty until it has been read.
     pub netbios: String,
     /// The other suffixes that Windows accepts after `user@`: the other domains of the forest, and its `uPNSuffixes`.
     pub suffixes: Vec<String>,
-    /// Samba takes fewer forms of names than Windows.
+    /// Samba accepts fewer name formats than Windows.
     pub is_samba: bool,
     /// The name of the controller that has answered the policy discovery.
     pub controller: Option<String>,
-    /// The name of the controller to which all others pass their failures, and which locks by the sum. `None` if it
-    /// cannot be read, and at Samba, whose controllers each count by themselves.
+    /// The name of the controller to which all others forward their failures, and which locks accounts based on the
+    /// total. `None` if it cannot be read, and with Samba, whose controllers count independently.
     pub pdc_emulator: Option<String>,
     /// True if another controller shows `badPwdCount`. Access rights are replicated, so this one would show it too.
     pub is_counter_shown_elsewhere: bool,
@@ -97,7 +98,7 @@ impl Domain {
 }
 
 impl Directory {
-    /// Returns a directory that shows everything, and of whose policies only the configured one is known.
+    /// Returns a directory that hides no attributes, and for which only the configured policy is known.
     pub fn new(kind: Kind, configured: Option<Lockout>) -> Self {
         Self {
             kind,
@@ -156,7 +157,8 @@ impl Directory {
         self.has_hidden_policy() || !self.policies.covers_default_policy()
     }
 
-    /// Returns the strictest policy, unless that would claim that no account is locked although a policy is unknown.
+    /// Returns the strictest policy, or `None` if that would imply that accounts are never locked while some policy is
+    /// unknown.
     pub fn known_lockout(&self) -> Option<Lockout> {
         self.lockout.filter(|lockout| *lockout != Lockout::Never || !self.has_unknown_policy())
     }

@@ -32,7 +32,7 @@ pub(super) const POLICY_ATTRIBUTES: &[&str] = &[
 ];
 /// In `cn=config`. Without it, the policies that entries name have no effect.
 pub(super) const LOCAL_POLICIES: &str = "nsslapd-pwpolicy-local";
-/// While it is off, the dates in `passwordExpirationTime` stay in the entries, but have no effect.
+/// While this setting is off, the dates in `passwordExpirationTime` stay in the entries, but have no effect.
 pub(super) const EXPIRY_SWITCH: &str = "passwordExp";
 pub(super) const POLICY_REFERENCE: &str = "pwdPolicySubentry";
 pub(super) const OPTIONAL_ATTRIBUTES: &[&str] =
@@ -47,13 +47,14 @@ pub(super) fn facts<'e>(
     let id = visible.entry.values("nsUniqueId").first().ok_or(Unreadable::Hidden("nsUniqueId"))?;
     let is_hidden = visible.hides("passwordRetryCount") || visible.hides("retryCountResetTime");
     let count = (!is_hidden).then(|| visible.count("passwordRetryCount").unwrap_or(0));
-    // The window begins with the first failure. Without its end, the next failure is the first.
+    // The observation window begins with the first failure. If the entry stores no end of the window, the next failure
+    // counts as the first.
     let reset = visible.time("retryCountResetTime");
     let counting = reset.is_some_and(|reset| now <= reset.after(TIMESTAMP_ROUNDING));
     let began = |(enforced, reset): (LockoutPolicy, DirectoryTime)| count.and(Some(reset.before(enforced.window?)));
     let status = match visible.time("passwordExpirationTime") {
         _ if visible.entry.has_value("nsAccountLock", "true") => AccountStatus::Disabled,
-        // With `passwordMustChange`, an administrator's reset sets it to 1970.
+        // With `passwordMustChange`, an administrator's reset sets the expiration time to 1970.
         Some(DirectoryTime(0)) => AccountStatus::MustChangePassword,
         Some(end) if end <= now && !is_expiry_off(visible.entry, directory) => AccountStatus::PasswordExpired,
         Some(_) | None => AccountStatus::Usable,
@@ -86,8 +87,8 @@ pub(super) fn is_expiry_off(entry: &Entry, directory: &Directory) -> bool {
 
 fn change(visible: VisibleEntry<'_>, policy: AppliedPolicy, directory: &Directory) -> PasswordChange {
     let is_local = local_policy(visible.entry, directory).is_some();
-    // `pwdUpdateTime` stays in the entry when `passwordTrackUpdateTime` is turned off. If we went by it then, we would
-    // miss every later change.
+    // `pwdUpdateTime` stays in the entry when `passwordTrackUpdateTime` is turned off. Relying on it would then miss
+    // every later change.
     let may_track = policy.read.map_or(!is_local, |read| read.tracks_passwords);
     let tracks = may_track && (is_local || directory.tracks_passwords) && !visible.hides("pwdUpdateTime");
     match (visible.time("pwdUpdateTime").filter(|_| may_track), visible.time("modifyTimestamp")) {
@@ -113,8 +114,8 @@ fn lock(visible: VisibleEntry<'_>, policy: AppliedPolicy, count: Option<u32>, no
     count.map_or(Lock::Hidden, |count| if count >= threshold { lock } else { Lock::Open })
 }
 
-/// 389 DS stores no time of a failure. But the first one sets the end of the window, and the one that locks sets the
-/// end of the lock, so their times can be worked out.
+/// 389 DS stores no failure timestamps. But the first failure sets the end of the observation window, and the failure
+/// that locks the account sets the end of the lockout, so those two times can be derived.
 fn last_failure(visible: VisibleEntry<'_>, read: PasswordPolicy, count: u32) -> Option<DirectoryTime> {
     let policy = read.lockout.policy()?;
     match count {

@@ -15,7 +15,7 @@ pub(super) const LOCKED_SINCE: &str = "pwdAccountLockedTime";
 /// A lock with a single failure almost always has another cause, such as a replica that lacks the other failures.
 const LOWEST_ASSUMED_THRESHOLD: u32 = 2;
 
-/// A lock that is dated in the second of the entry's last failure.
+/// A lock whose timestamp is in the same second as the entry's last failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailureLock {
     failures: Vec<DirectoryTime>,
@@ -28,7 +28,7 @@ pub struct EarlyLockout {
     pub(super) lock: FailureLock,
     /// The policy that the entry names.
     pub(super) policy_dn: Option<String>,
-    /// A policy that would have allowed the lockout.
+    /// A policy that would explain the lockout.
     pub(super) policy: LockoutPolicy,
     /// True if a policy without `pwdLockout` may have written the lock.
     pub(super) may_be_ignored: bool,

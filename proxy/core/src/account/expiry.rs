@@ -20,7 +20,7 @@ pub struct ExpiryPolicy {
     max_idle: Option<Duration>,
 }
 
-/// Matches the policies whose `pwdMaxAge` may be seen, so that a hidden age is not taken for none.
+/// Matches the policies whose `pwdMaxAge` is readable, so that a hidden maximum age is not mistaken for an absent one.
 pub(super) fn filter() -> Filter {
     Filter::all([Filter::equals("objectClass", "pwdPolicy"), visible_entry::searchable("pwdMaxAge")])
 }
@@ -65,7 +65,7 @@ pub(super) fn status(entry: &Entry, policies: &[ExpiryPolicy], now: DirectoryTim
             AccountStatus::Unsure(UnknownStatus::WhichPolicy)
         }
     } else if possible().any(|policy| is_past(time("pwdLastSuccess").or(changed), policy.max_idle)) {
-        // It applies only to a database with `lastbind`, which cannot be seen from outside.
+        // The idle limit applies only to a database with `lastbind`, which LDAP clients cannot detect.
         AccountStatus::Unsure(UnknownStatus::Idle)
     } else {
         AccountStatus::Usable
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_has_expired_only_if_every_possible_policy_says_so() {
+    fn a_password_counts_as_expired_only_if_it_is_expired_under_every_possible_policy() {
         let policy = |dn, attribute, seconds| ExpiryPolicy::of(&entry(dn, &[(attribute, seconds)]));
         let short = || policy("cn=short", "pwdMaxAge", "99");
         let never = || policy("cn=never", "pwdMaxAge", "0");

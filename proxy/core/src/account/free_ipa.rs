@@ -1,4 +1,5 @@
-//! FreeIPA (`ipa_lockout.c`). Its plugin moves `modifyTimestamp` with every failure, so that time tells nothing.
+//! FreeIPA (`ipa_lockout.c`). Its plugin updates `modifyTimestamp` with every failure, so that attribute does not
+//! indicate a password change.
 
 use std::time::Duration;
 
@@ -47,7 +48,7 @@ pub(super) fn facts(
     let last_under = policy.enforced.limits().zip(last_failure);
     let counting = last_under.is_none_or(|(enforced, last)| enforced.counts(last, now));
     let lock = match count.map(|count| lock(visible, policy, count, now)) {
-        // Nothing is counted any more once the failures have aged, unless the account is still locked.
+        // An expired lockout no longer matters once its failures have left the observation window.
         Some(Lock::Over) if !counting => Lock::Open,
         lock => lock.unwrap_or(Lock::Hidden),
     };
@@ -67,7 +68,7 @@ pub(super) fn facts(
     })
 }
 
-/// No attribute is the lock. It follows from the count and the policy.
+/// FreeIPA has no lock attribute. The lockout is derived from the failure count and the policy.
 fn lock(visible: VisibleEntry<'_>, policy: AppliedPolicy, count: u32, now: DirectoryTime) -> Lock {
     let is_own = matches!(policy.enforced, AccountPolicy::Own(_) | AccountPolicy::Exempt(_));
     let limits = policy.in_force().and_then(|policy| policy.lockout.policy());
@@ -82,8 +83,8 @@ fn lock(visible: VisibleEntry<'_>, policy: AppliedPolicy, count: u32, now: Direc
     match limits.lockout.map(|lockout| last.after(lockout)) {
         None if !was_unlocked => Lock::Permanent,
         Some(end) if !was_unlocked && now < end => Lock::Until(end),
-        // The threshold comes from the configuration, and may be lower than the real one. The account was then never
-        // locked, and the next failure counts, so it must not pass as harmless.
+        // The threshold comes from the configuration, and may be lower than the real one. In that case the account was
+        // never locked and the next failure counts, so that failure must not be treated as harmless.
         Some(_) | None if policy.read.is_none() => Lock::Open,
         Some(_) | None => Lock::Over,
     }
@@ -113,19 +114,20 @@ pub(super) fn policy(entry: &Entry) -> PasswordPolicy {
         0 => Lockout::Never,
         max_failures => Lockout::After(LockoutPolicy {
             max_failures,
-            // For binds, 0 ends the count with the second. Only the KDC takes it for "never".
+            // For LDAP binds, an interval of 0 resets the failure count after the current second. Only the KDC
+            // interprets 0 as "never".
             window: Some(seconds("krbPwdFailureCountInterval").max(Duration::from_secs(1))),
             lockout: some_unless_zero(seconds("krbPwdLockoutDuration")),
         }),
     })
 }
 
-/// Returns true for the folded DN of the policy of all accounts that have none of a group.
+/// Returns true for the folded DN of the global policy, which applies to all accounts without a group policy.
 pub(super) fn is_global_policy(folded: &[u8]) -> bool {
     folded.starts_with(b"cn=global_policy,")
 }
 
-/// Returns the DN as which a user of the compat tree, or of one of its views, is bound.
+/// Maps the DN of a user in the compat tree, or in one of its views, to the DN of the real account.
 pub(super) fn real_dn(dn: &str) -> Option<String> {
     let folded = String::from_utf8(policy::folded(dn)).ok()?;
     let (user, rest) = folded.split_once(",cn=users,")?;

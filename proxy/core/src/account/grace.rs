@@ -1,8 +1,8 @@
-//! What FreeIPA does with a password that has expired (`ipa_graceperiod.c`).
+//! How FreeIPA handles an expired password (`ipa_graceperiod.c`).
 //!
-//! The `passwordGraceLimit` of the account's policy says how many more binds it checks, right or wrong. After those it
-//! refuses every password as expired, and counts each as a failure. By default there is no limit, and binds go on
-//! succeeding with an expired password.
+//! The `passwordGraceLimit` of the account's policy is the number of further binds that FreeIPA checks, whether their
+//! password is correct or not. After those, it rejects every password as expired, and counts each as a failure. By
+//! default there is no limit, and binds keep succeeding with an expired password.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use super::{free_ipa, policy};
 enum GraceLimit {
     Unlimited,
     Logins(u32),
-    /// It is hidden, or the server is older than 4.9.10 and has none.
+    /// The limit is hidden, or the server is older than 4.9.10 and has no such limit.
     Unknown,
 }
 
@@ -35,10 +35,12 @@ impl GraceLimits {
         self.0.insert(policy::folded(&policy.dn), limit);
     }
 
-    /// Returns the search for the account's grace limit, if that of the last policy discovery is too old to go by.
+    /// Returns the search for the account's grace limit, if the value from the last policy discovery is too old to rely
+    /// on.
     ///
-    /// An administrator raises the limit to let Alice in, and she must not wait a minute for that. But every password
-    /// that the help desk has set is expired, so under the default policy a login is spared the search until one fails.
+    /// When an administrator raises the limit to let a user in, the user must not have to wait a minute for it to
+    /// apply. But every password that the help desk has set is expired, so under the default policy the search is
+    /// skipped until a login fails.
     pub fn search(&self, visible: VisibleEntry<'_>, now: DirectoryTime) -> Option<Search> {
         let since = expired_since(visible, now)?;
         let dn = self.policy_of(visible)?;

@@ -1,4 +1,4 @@
-//! The access rules that let an account read the state of the others, ready to be copied.
+//! The access rules that let the service account read the state of other accounts, ready to be copied.
 
 use bindproxy_codec::name::FoldedName;
 use bindproxy_codec::search::Filter;
@@ -15,12 +15,12 @@ const OPENLDAP_ATTRIBUTES: &str = "entry,objectClass,entryUUID,pwdChangedTime,pw
 pub const OPENDJ_LIMITS: &str = "add `ds-privilege-name: unindexed-search` and `ds-rlim-lookthrough-limit: 0` to the \
     entry of the service account (directory.bindDN)";
 
-/// The reader account, and what it needs besides the state of accounts.
+/// The service account, and the attributes that it needs besides account state.
 #[derive(Clone, Debug)]
 pub struct Grantee {
     /// Empty means anonymous.
     name: String,
-    /// Without them, `explain alice` finds nobody, and nobody can sign in to the status page.
+    /// Without these attributes, `explain alice` finds no user, and no user can sign in to the status page.
     attributes_of_people: Vec<String>,
 }
 
@@ -39,7 +39,7 @@ impl Grantee {
         Self { name: String::new(), attributes_of_people: attributes }
     }
 
-    /// Returns the reader account of a configuration with the default `people` and no status page.
+    /// Returns the service account of a configuration with the default `people` and no status page.
     pub fn usual(name: &str) -> Self {
         Self::anonymous(&People::default(), None).named(name)
     }
@@ -49,7 +49,7 @@ impl Grantee {
         Self { name: name.to_owned(), ..self.clone() }
     }
 
-    /// Adds the attributes of people to those of the state.
+    /// Adds the attributes that identify users to the account state attributes.
     fn attributes<'a>(&'a self, kind: Kind, mut all: Vec<&'a str>) -> Vec<&'a str> {
         // `sAMAccountName` is among the defaults.
         let refuses_unknown_attributes = match kind {
@@ -66,7 +66,7 @@ impl Grantee {
     }
 }
 
-/// Returns what to do at the directory so that the state of accounts can be read, and their owners be found.
+/// Returns instructions for configuring the directory so that the proxy can read account state and look up users.
 pub fn advice(kind: Kind, grantee: &Grantee) -> String {
     const NEEDS_LOGIN: &str =
         "does not show accounts to anonymous clients: set directory.bindDN and directory.passwordFile";

@@ -1,24 +1,26 @@
-//! Calculates for administrators how many passwords a guesser can test for one account while its owner is away.
+//! Calculates, for administrators, how many passwords an attacker can test against one account while its user is away.
 //!
-//! He has two ways, and takes the better one: to guess as fast as he can and sit out each lock, or to stay below the
-//! threshold in each window. With a short window and a long lock, the slow way is the better one.
+//! The attacker uses the better of two strategies: guessing as fast as possible and waiting out each lockout, or
+//! staying below the threshold in each observation window. With a short window and a long lockout, the slow strategy is
+//! better.
 
 use std::time::Duration;
 
 use super::lockout::LockoutPolicy;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// A source with fewer guesses is not stopped alone, so the owner may mistype twice while somebody guesses elsewhere.
+/// A source with fewer guesses than this is not blocked on its own, so the user may mistype twice while an attacker
+/// guesses from another source.
 pub(crate) const GUESSES_OF_GUESSER: u8 = 3;
 
-/// Guesses in a day, over a long time.
+/// The long-term average number of guesses per day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GuessRate {
     pub one_address: u64,
     pub many_addresses: u64,
 }
 
-/// Returns the guesses in a day without the proxy, or `None` if the threshold is all that a guesser ever gets.
+/// Returns the guesses per day without the proxy, or `None` if an attacker only ever gets as many as the threshold.
 pub fn at_directory(policy: &LockoutPolicy) -> Option<u64> {
     let threshold = u64::from(policy.max_failures);
     let fast = policy.lockout.map(|lock_time| in_a_day(threshold, lock_time));
@@ -30,14 +32,14 @@ pub fn at_directory(policy: &LockoutPolicy) -> Option<u64> {
 pub fn through_soft_lockout(policy: &LockoutPolicy, reserve: u32, extra_guesses: u32) -> GuessRate {
     let threshold = u64::from(policy.max_failures);
     let lock_time = policy.prevented_lock_time();
-    // A guesser who saves his last extra guess is not stopped, and has the budget again in each further window of the
-    // prevented lock: passwords that are forwarded do not count towards the limit.
+    // An attacker who saves the last extra guess is not blocked, and gets the failure budget again in each further
+    // window of the prevented lockout: forwarded passwords do not count toward the guess limit.
     let further_windows = match policy.window {
         Some(window) if extra_guesses > 0 => milliseconds(lock_time).div_ceil(milliseconds(window)) - 1,
         Some(_) | None => 0,
     };
     let forwarded_later = further_windows.saturating_mul(policy.budget(reserve).into());
-    // A prevented lock begins one failure later than the directory's own would.
+    // A prevented lockout begins one failure later than the directory's own lockout would.
     let slow = policy.window.map_or(0, |window| in_a_day(threshold, window));
     let with_extra = |extra: u32| in_a_day(threshold + 1 + u64::from(extra) + forwarded_later, lock_time).max(slow);
     GuessRate {
@@ -61,8 +63,8 @@ mod tests {
     use crate::account::lockout::some_unless_zero;
 
     #[test]
-    fn a_guesser_takes_the_better_of_the_fast_and_the_slow_way() {
-        // Window and lock time are in minutes, and 0 is without end.
+    fn an_attacker_uses_the_better_of_the_fast_and_the_slow_strategy() {
+        // The window and the lockout duration are in minutes, and 0 means unlimited.
         for (why, threshold, window, lock_time, extra, expected, directly) in [
             ("the defaults", 5, 30, 30, 40, (1_248, 2_208), Some(240)),
             ("no extra guesses", 5, 30, 30, 0, (288, 288), Some(240)),

@@ -1,7 +1,7 @@
 //! Names that log in although the service account finds no entry for them.
 //!
-//! One such name is usually a root DN, and one that is missing for a moment has not been replicated yet. So a gap needs
-//! several names in the same naming context, which a later survey cannot find either.
+//! A single such name is usually a root DN, and an entry that is briefly missing has not been replicated yet. So a gap
+//! is reported only for several names in the same naming context that a later survey cannot find either.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::suffixes;
 use crate::time::ProcessTick;
 
 const NAMES_FOR_GAP: usize = 3;
-/// Each name costs every survey a search.
+/// Each name adds one search to every survey.
 const MAX_NAMES_PER_AREA: usize = 6;
 /// The names that may be root DNs have their own limit, or they would leave no room for hidden accounts.
 const MAX_ROOT_DNS: usize = 32;
@@ -27,9 +27,9 @@ const KEPT_FOR: Duration = Duration::from_secs(86_400);
 /// Why a name that has logged in may have no visible entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sign {
-    /// The read before the login has found none, or was denied.
+    /// The read before the login found no entry, or was denied.
     NotFound,
-    /// The login needed no read, and no earlier read is known to have found one, as after a restart.
+    /// The login needed no read, and no earlier read is known to have found the entry, as after a restart.
     NeverFound,
 }
 
@@ -58,7 +58,7 @@ struct Witness {
     /// The first and the last search that found no entry.
     missing: Option<(ProcessTick, ProcessTick)>,
     area: Area,
-    /// False for a name at OpenLDAP that nothing shows to have an entry under ppolicy.
+    /// False for an OpenLDAP name if there is no evidence that it has an entry under ppolicy.
     has_policy: bool,
 }
 
@@ -80,7 +80,8 @@ impl InvisibleLogins {
         let folded = FoldedName::new(name);
         if let Some(known) = self.0.iter_mut().find(|it| *it.folded == *folded.as_bytes()) {
             known.has_policy |= has_policy;
-            // No survey searches for an exempt name, so its note must be able to end.
+            // No survey searches for an exempt name, so its record is refreshed only by a read that finds no entry, and
+            // otherwise expires.
             if known.area != Area::Exempt || sign == Sign::NotFound {
                 known.last_login = now;
             }
@@ -144,7 +145,8 @@ impl InvisibleLogins {
         !witness.has_policy && !self.0.iter().any(is_sibling)
     }
 
-    /// Returns true if an early survey could confirm a gap. That ends soon, because a slow survey may never get to the names.
+    /// Returns true if an early survey could confirm a gap. This state expires soon, because a slow survey may never
+    /// reach these names.
     pub fn is_pending(&self, now: ProcessTick) -> bool {
         let is_recent = |it: &Witness| it.missing.is_some_and(|(first, _)| now.since(first) < 3 * CONFIRMATION_DELAY);
         self.has_several(Duration::ZERO) && !self.is_gap() && self.0.iter().any(is_recent)
@@ -234,7 +236,7 @@ mod tests {
     const THREE: [&str; 3] = ["uid=1,dc=b", "uid=2,dc=b", "uid=3,dc=b"];
 
     #[test]
-    fn a_gap_needs_several_accounts_that_stay_invisible_and_ends_when_they_are_found_or_gone() {
+    fn a_gap_requires_several_invisible_accounts_and_ends_when_they_are_found_or_gone() {
         let directory = directory(Kind::OpenLdap);
         for (end, is_found) in [(70, true), (86_400, false)] {
             let mut logins = after(&THREE, Sign::NotFound, &directory);
@@ -245,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn logins_without_a_read_count_only_after_a_search() {
+    fn a_login_without_a_read_counts_as_invisible_only_after_a_search_finds_no_entry() {
         let directory = directory(Kind::OpenLdap);
         let mut logins = after(&THREE, Sign::NeverFound, &directory);
         assert!(logins.names().is_empty() && !logins.is_pending(ProcessTick(0)));
@@ -253,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn administrators_and_excluded_accounts_are_no_gap() {
+    fn administrators_and_excluded_accounts_are_not_reported_as_invisible() {
         let narrow =
             Directory { has_configured_bases: true, base_dns: vec!["dc=a".into()], ..directory(Kind::OpenLdap) };
         let system = [1, 2, 3].map(|number| format!("uid={number},cn=sysaccounts,cn=etc,dc=a"));
@@ -277,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn login_names_count_unless_they_may_be_outside_of_the_base_dns_or_the_domain() {
+    fn login_names_count_as_invisible_unless_they_may_be_outside_the_base_dns_or_domain() {
         for (base, has_trust, names, is_gap) in [
             ("DC=A", false, ["1@a", "2@a", "3@a"], true),
             ("ou=staff,dc=a", false, ["1@a", "2@a", "3@a"], false),
@@ -293,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn the_root_dns_of_glued_databases_are_no_gap_and_hide_none() {
+    fn root_dns_of_glued_databases_neither_cause_nor_mask_a_gap() {
         let directory = directory(Kind::OpenLdap);
         let mut logins = InvisibleLogins::default();
         let roots: Vec<String> = (0..9).map(|number| format!("cn=root{number},ou={number},dc=b")).collect();
@@ -307,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn many_names_are_bounded_and_proven_ones_replace_the_others() {
+    fn tracked_names_are_limited_and_names_proven_missing_replace_unproven_ones() {
         let directory = directory(Kind::OpenLdap);
         let many: Vec<String> = (10..1_000).map(|number| format!("uid={number},dc=b")).collect();
         let mut logins = after(&many.iter().map(String::as_str).collect::<Vec<_>>(), Sign::NeverFound, &directory);

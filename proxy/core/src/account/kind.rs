@@ -1,7 +1,7 @@
-//! The kinds of directories whose accounts can be read, and the questions in which they differ.
+//! The kinds of directories whose accounts can be read, and predicates for the ways in which they differ.
 //!
-//! Ask a question of this file, or write an exhaustive `match`. A comparison would silently take its other branch for a
-//! new kind, so `make check` refuses it.
+//! Use a predicate from this file, or write an exhaustive `match`. A direct comparison would silently take its other
+//! branch for a new kind, so `make check` rejects it.
 
 macro_rules! kinds {
     ($($(#[$doc:meta])* $name:ident,)+) => {
@@ -54,8 +54,8 @@ impl Kind {
         }
     }
 
-    /// Returns true if a right password under a name that the directory does not take is refused like a wrong one, as with
-    /// a foreign domain.
+    /// Returns true if a correct password with a name that the directory does not accept, such as one from a foreign
+    /// domain, is rejected like an incorrect password.
     pub(crate) fn refuses_names_like_passwords(self) -> bool {
         match self {
             Self::ActiveDirectory => true,
@@ -71,11 +71,11 @@ impl Kind {
         }
     }
 
-    /// Returns true if the soft lockout sends all attempts of an account to one server, because those at others add up
-    /// with them and may not show there.
+    /// Returns true if soft lockout sends all attempts for an account to one server, because failures at different
+    /// servers add up but may not be visible at each of them.
     ///
-    /// Two servers of OpenDJ whose replication stands still would each take three guesses, and lock Alice's account at
-    /// six once they have caught up.
+    /// Two OpenDJ servers whose replication has stalled would each accept three guesses, and lock the account with six
+    /// failures once they catch up.
     pub fn pins_accounts(self) -> bool {
         match self {
             Self::ActiveDirectory | Self::OpenDj => true,
@@ -91,8 +91,8 @@ impl Kind {
         }
     }
 
-    /// Returns true if a failure that the answering server does not show right afterwards was not counted. Others count
-    /// a moment later, or at their provider.
+    /// Returns true if the server counts a failure before it responds, so a failure that is not visible right afterward
+    /// was not counted. Other directories count a moment later, or at their provider.
     pub(crate) fn counts_before_answering(self) -> bool {
         match self {
             Self::ActiveDirectory | Self::OpenDj => true,
@@ -108,7 +108,8 @@ impl Kind {
         }
     }
 
-    /// Returns true if a server may be a consumer, which has a failure only once it has come back from the provider.
+    /// Returns true if a server may be a consumer, which shows a failure only after the provider has replicated it
+    /// back.
     pub(crate) fn may_count_at_provider(self) -> bool {
         match self {
             Self::OpenLdap => true,
@@ -116,7 +117,7 @@ impl Kind {
         }
     }
 
-    /// Returns true if a locked or barred account gets the answer to a wrong password.
+    /// Returns true if a locked or disabled account gets the same response as an incorrect password.
     pub(crate) fn hides_locks(self) -> bool {
         match self {
             Self::OpenLdap | Self::OpenDj => true,
@@ -132,7 +133,8 @@ impl Kind {
         }
     }
 
-    /// Returns true if a disabled or expired account gets the same answer for every password, and the wrong ones count.
+    /// Returns true if a disabled or expired account gets the same answer for every password, and incorrect passwords
+    /// count as failures.
     pub(crate) fn counts_while_barred(self) -> bool {
         match self {
             Self::OpenDj => true,
@@ -174,8 +176,8 @@ impl Kind {
         }
     }
 
-    /// Returns true if an entry that shows no change may get another password all the same: from the service behind
-    /// `{SASL}` at OpenLDAP, or by an import at OpenDJ.
+    /// Returns true if the password can change without a change timestamp in the entry: in the service behind `{SASL}`
+    /// with OpenLDAP, or through an import with OpenDJ.
     pub(crate) fn may_change_without_a_date(self) -> bool {
         match self {
             Self::OpenLdap | Self::OpenDj => true,
@@ -183,8 +185,8 @@ impl Kind {
         }
     }
 
-    /// Returns true if an account can pass its binds on to another directory, and then shows no state whatever the reader
-    /// account may read.
+    /// Returns true if an account can pass its binds on to another directory, and then shows no state regardless of the
+    /// service account's permissions.
     pub fn passes_binds_through(self) -> bool {
         match self {
             Self::OpenDj => true,
@@ -192,7 +194,7 @@ impl Kind {
         }
     }
 
-    /// Returns true if a client may bind with a name that is no DN, as in `CORP\alice`.
+    /// Returns true if a client may bind with a name that is not a DN, as in `CORP\alice`.
     pub(crate) fn takes_login_names(self) -> bool {
         match self {
             Self::ActiveDirectory => true,
@@ -224,7 +226,8 @@ impl Kind {
         }
     }
 
-    /// Returns true if any naming context may hold accounts. The others keep only their own data beside the default one.
+    /// Returns true if any naming context may hold accounts. Other directories keep only internal data outside the
+    /// default naming context.
     pub(crate) fn has_independent_suffixes(self) -> bool {
         match self {
             Self::OpenLdap | Self::DirectoryServer389 | Self::OpenDj => true,
@@ -248,7 +251,8 @@ impl Kind {
         }
     }
 
-    /// Returns true if an entry can date its last password change, although another service now checks its password.
+    /// Returns true if an entry can show the time of its last password change, although another service now checks its
+    /// password.
     pub fn may_hide_pass_through(self) -> bool {
         match self {
             Self::OpenLdap => true,
@@ -256,7 +260,7 @@ impl Kind {
         }
     }
 
-    /// Returns true if the service account may take another policy for the default one, without any sign of that.
+    /// Returns true if the proxy may mistake another policy for the default policy, without any sign of the error.
     pub fn may_hide_default_policy(self) -> bool {
         match self {
             Self::OpenLdap => true,
@@ -280,7 +284,8 @@ impl Kind {
         }
     }
 
-    /// Returns true if a server that refuses the reader account, while another accepts it, is taken for an empty replica.
+    /// Returns true if a server that rejects the service account, while another server accepts it, is treated as an
+    /// empty replica.
     pub fn hides_missing_accounts(self) -> bool {
         match self {
             Self::DirectoryServer389 | Self::FreeIpa | Self::OpenDj => true,

@@ -6,7 +6,7 @@ use bindproxy_config as config;
 
 use super::time::DirectoryTime;
 
-/// The reaction of a directory to failed binds.
+/// How a directory responds to repeated failed binds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lockout {
     Never,
@@ -15,7 +15,7 @@ pub enum Lockout {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LockoutPolicy {
-    /// The failure that locks the account.
+    /// The lockout threshold: the failure count at which the account is locked.
     pub max_failures: u32,
     /// The time for which a failure counts. `None`: until a success.
     pub window: Option<Duration>,
@@ -26,12 +26,13 @@ pub struct LockoutPolicy {
 /// What is known about the lockout policy of one account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccountPolicy {
-    /// It is known to apply to this account.
+    /// The policy is known to apply to this account.
     Own(Lockout),
-    /// The account's own never locks, and this one is configured. It may be a service account that was exempted, or one
-    /// whose password is checked by a backend that does lock. So it gets the budget, but nothing that could halt a service.
+    /// The account's own policy never locks, and this one is configured. The account may be an exempted service
+    /// account, or one whose password is checked by a backend that does lock. So the failure budget applies to it, but
+    /// nothing that could halt a service.
     Exempt(LockoutPolicy),
-    /// The account's own cannot be read. This is the strictest that is known.
+    /// The account's own policy cannot be read. This is the strictest known policy.
     Assumed(Lockout),
     Unknown,
 }
@@ -88,26 +89,28 @@ impl Lockout {
 }
 
 impl LockoutPolicy {
-    /// Returns the reserve in force: the failures that the soft lockout leaves for other ways in, such as Kerberos.
+    /// Returns the effective reserve: the failures that soft lockout leaves for logins that bypass the proxy, such as
+    /// Kerberos.
     ///
-    /// At a threshold of 3, a reserve of 2 would let one typing error spend the whole budget. So it shrinks until two
-    /// passwords can be tried. It is at least 1, or the proxy itself would send the failure that locks.
+    /// At a threshold of 3, a reserve of 2 would let one typo use up the whole failure budget. So the reserve shrinks
+    /// until two passwords can be tried. It is at least 1, or the proxy itself would forward the failure that locks the
+    /// account.
     pub fn reserve(&self, configured: u32) -> u32 {
         configured.min(self.max_failures.saturating_sub(2)).max(1)
     }
 
-    /// Returns the threshold less the reserve in force: the number of failures from which passwords are held back.
+    /// Returns the threshold minus the effective reserve: the failure count at which throttling begins.
     pub fn budget(&self, configured_reserve: u32) -> u32 {
         self.max_failures.saturating_sub(self.reserve(configured_reserve))
     }
 
-    /// Returns true if one more failure after so many locks the account.
+    /// Returns true if one more failure locks an account that already has `failures`.
     pub fn would_lock(&self, failures: u32) -> bool {
         failures.saturating_add(1) >= self.max_failures
     }
 
-    /// Returns for how long the limit on guessing stands in for a lock. That is a day at most: where only an administrator
-    /// ends a lock, he would find none to end at the directory.
+    /// Returns how long the guess limit substitutes for a lockout. This is at most a day: where only an administrator
+    /// ends a lockout, the administrator would find no lockout to end in the directory.
     pub fn prevented_lock_time(&self) -> Duration {
         self.lockout.unwrap_or(Duration::MAX).min(Duration::from_secs(86_400))
     }
@@ -118,7 +121,7 @@ impl LockoutPolicy {
     }
 
     /// Returns the earliest time at which a run of `failures` that ended at `last` can have begun, at a directory that
-    /// starts over after a window without a failure.
+    /// resets its count after a window without a failure.
     pub(super) fn earliest_start(&self, failures: u32, last: DirectoryTime) -> Option<DirectoryTime> {
         Some(last.before(self.window?.saturating_mul(failures.saturating_sub(1))))
     }
@@ -138,7 +141,7 @@ impl From<&config::LockoutPolicy> for Lockout {
     }
 }
 
-/// Directories and the configuration write "without end" as 0.
+/// Directories and the configuration write "unlimited" as 0.
 pub(super) fn some_unless_zero(duration: Duration) -> Option<Duration> {
     Some(duration).filter(|duration| !duration.is_zero())
 }
@@ -148,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_strictest_policy_counts_longest_and_locks_first() {
+    fn the_strictest_policy_has_the_longest_window_and_the_lowest_threshold() {
         let policy = |max_failures, window: u64, lockout: u64| {
             let [window, lockout] = [window, lockout].map(|seconds| some_unless_zero(Duration::from_secs(seconds)));
             Lockout::After(LockoutPolicy { max_failures, window, lockout })
@@ -161,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_counts_a_moment_longer_than_the_window() {
+    fn a_failure_counts_slightly_longer_than_the_observation_window() {
         let policy = LockoutPolicy { max_failures: 3, window: Some(Duration::from_secs(10)), lockout: None };
         let now = DirectoryTime::from_unix_seconds(100);
         assert!(policy.counts(DirectoryTime(88_500_000), now) && !policy.counts(DirectoryTime(88_499_999), now));

@@ -1,5 +1,5 @@
-//! The names of an Active Directory that are no DN: [MS-ADTS] 5.1.1.1.1 for Windows, and `crack_auto_name_to_nt4_name`
-//! for Samba.
+//! Active Directory bind names that are not DNs: [MS-ADTS] 5.1.1.1.1 for Windows, and `crack_auto_name_to_nt4_name` for
+//! Samba.
 
 use bindproxy_codec::search::{Entry, Filter};
 
@@ -51,7 +51,7 @@ impl LoginName {
         })
     }
 
-    /// Returns the account that the directory takes for the owner of the name.
+    /// Returns the account that the directory resolves the name to.
     pub fn owner<'e>(&self, found: &'e [Entry]) -> Option<&'e Entry> {
         self.0.iter().find_map(|form| found.iter().find(|entry| form.fits(entry)))
     }
@@ -156,7 +156,7 @@ fn without_kerberos_escapes(name: &str) -> String {
 pub(super) fn sid(name: &str) -> Option<String> {
     let (mut sid, mut parts) = ("S".to_owned(), 0);
     for part in name.strip_prefix(['S', 's'])?.strip_prefix('-')?.split('-') {
-        // The authority is read as C reads a number.
+        // The identifier authority of the SID is parsed like an integer literal in C.
         let (digits, radix) = match part.strip_prefix("0x").or_else(|| part.strip_prefix("0X")) {
             Some(digits) => (digits, 16),
             None => (part, if parts == 1 && part.starts_with('0') { 8 } else { 10 }),
@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn windows_takes_more_names_than_samba() {
+    fn windows_accepts_more_name_formats_than_samba() {
         let entry = |account: &str, more: &[(&str, &str)]| Entry {
             dn: account.to_owned(),
             attributes: [&[("sAMAccountName", account)], more]
@@ -207,7 +207,7 @@ mod tests {
             ("OTHER\\alice", None, None),
             ("alice@corp", alice, alice),
             ("alice@mail.example ", alice, alice),
-            // The principal name of another account comes first.
+            // The user principal name of another account takes precedence.
             ("Alice@corp.example", al, al),
             ("alice@other.example", None, None),
             ("al@suffix.example", al, None),

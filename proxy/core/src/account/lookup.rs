@@ -10,7 +10,7 @@ use super::{free_ipa, login_name, read};
 /// The search for the account of a bind name, and what its entry must have.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Lookup {
-    /// The name says which entry it is.
+    /// The name identifies the entry directly.
     Entry(Search),
     /// A name of Active Directory, searched below each of the base DNs.
     Name { searches: Vec<Search>, name: LoginName },
@@ -54,23 +54,23 @@ impl Lookup {
     }
 }
 
-/// Returns the search for the account with this DN. It finds no entry that is no account.
+/// Returns the search for the account with this DN. It matches only entries that are accounts.
 pub fn entry_search(dn: &str, directory: &Directory) -> Search {
     let real = free_ipa::real_dn(dn).filter(|_| directory.kind.has_compat_tree());
     let search = Search::of_entry(real.as_deref().unwrap_or(dn), &read::attributes(directory.kind));
     Search { filter: read::accounts(directory.kind), ..search }
 }
 
-/// Returns true for an entry of FreeIPA's compat tree. Binds as it count at the real account, which [`entry_search`]
-/// finds by this DN.
+/// Returns true for an entry of FreeIPA's compat tree. Binds as such an entry count against the real account, which
+/// [`entry_search`] finds by this DN.
 pub fn is_compat_entry(entry: &Entry, directory: &Directory) -> bool {
     directory.kind.has_compat_tree() && free_ipa::real_dn(&entry.dn).is_some()
 }
 
-/// Returns the result code of a search, with "no such object" where Windows says that in its own way.
+/// Returns the result code of a search, mapping the equivalent Windows error to "no such object".
 ///
-/// For a base such as `cn=admin`, which is in no naming context and names no domain to refer to, it answers result 1
-/// with ERROR_DS_MISSING_SUPREF. Any other result 1 may be a fault, and the account may well exist.
+/// For a base such as `cn=admin`, which is in no naming context and names no domain to refer to, Windows returns result
+/// 1 with ERROR_DS_MISSING_SUPREF. Any other result 1 may be a fault, and the account may well exist.
 pub fn search_code(code: u32, diagnostic: &[u8]) -> u32 {
     if code == code::OPERATIONS_ERROR && diagnostic.starts_with(b"000020D6") { code::NO_SUCH_OBJECT } else { code }
 }
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn of_the_operations_errors_of_windows_only_one_means_that_there_is_no_entry() {
+    fn only_one_windows_operations_error_means_that_the_entry_does_not_exist() {
         let missing = b"000020D6: SvcErr: DSID-031007E5, problem 5012 (DIR_ERROR), data 0\n\0";
         assert_eq!([search_code(1, missing), search_code(80, missing)], [32, 80]);
         for other in ["00002120: SvcErr: DSID-031402FD, problem 5012 (DIR_ERROR), data 0", "not 000020D6", ""] {
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn the_compat_tree_of_free_ipa_leads_to_the_accounts() {
+    fn a_free_ipa_compat_dn_resolves_to_the_real_account() {
         for name in ["UID=Al, cn=Users, cn=compat, dc=a", "uid=al,cn=users,cn=Trust View,cn=views,cn=compat,dc=a"] {
             assert_eq!(base(name, Kind::FreeIpa, false).unwrap(), "uid=al,cn=users,cn=accounts,dc=a");
             assert_eq!(base(name, Kind::DirectoryServer389, false).unwrap(), name);

@@ -1,9 +1,9 @@
 //! The state of an account in its directory: when its password was changed, whether it is locked, and how many failed
 //! binds count now. Pure: searches and times go in and out as values.
 //!
-//! [`policy_discovery`] is the policy discovery: it finds out what kind of directory a server is and how it locks accounts.
-//! [`lookup`] turns a bind name into a search, and [`read`] turns the found entry into an [`AccountState`]. [`decide`]
-//! says what follows for a bind. All searches run as the *reader account*, `directory.bindDN`.
+//! [`policy_discovery`] finds out what kind of directory a server is and how it locks accounts. [`lookup`] turns a bind
+//! name into a search, and [`read`] turns the found entry into an [`AccountState`]. [`decide`] derives the consequences
+//! for a bind. All searches run as the *service account*, `directory.bindDN`.
 
 mod active_directory;
 pub mod assessment;

@@ -34,7 +34,7 @@ pub(super) const POLICY_REFERENCE: &str = "pwdPolicySubentry";
 pub(super) const OPTIONAL_ATTRIBUTES: &[&str] =
     &["pwdChangedTime", "pwdFailureTime", "pwdAccountLockedTime", POLICY_REFERENCE];
 
-/// The lock of an administrator.
+/// The value with which an administrator locks an account permanently.
 const PERMANENT_LOCK_TIME: &str = "000001010000Z";
 
 pub(super) fn facts<'e>(
@@ -50,8 +50,8 @@ pub(super) fn facts<'e>(
     let lock_time = policy.in_force().and_then(|policy| policy.lock_time);
     let last_failure = facts.last_failure;
     Ok(EntryFacts {
-        // slapd moves `modifyTimestamp` with each failure, and when it clears them. So a later time than the last
-        // failure's is somebody's edit.
+        // slapd updates `modifyTimestamp` with each failure, and when it clears the failures. So a timestamp later than
+        // the last failure means that someone edited the entry.
         is_edited_since_failure: last_failure.is_some() && visible.time("modifyTimestamp") > last_failure,
         lock: if honours_locks { lock(visible, lock_time, now) } else { Lock::Open },
         status: status(visible.entry, honours_locks, directory, now),
@@ -69,7 +69,7 @@ fn is_locked_by_hidden_default(entry: &Entry, policies: &Policies) -> bool {
 /// Returns true if a `no_policy` rule exempts the account.
 ///
 /// The server also names no policy for an account in another directory, or for one without a local password. If that
-/// account passed for exempt, guesses could lock it there.
+/// account were treated as exempt, guesses could lock it there.
 pub(super) fn has_no_policy(entry: &Entry, directory: &Directory) -> bool {
     directory.policies.generates_references
         && !directory.passes_through
@@ -116,7 +116,7 @@ pub(super) fn lock_end(
 }
 
 fn status(entry: &Entry, honours_locks: bool, directory: &Directory, now: DirectoryTime) -> AccountStatus {
-    // A time that cannot be parsed, such as that of `PERMANENT_LOCK_TIME`, counts against the account.
+    // A time that cannot be parsed, such as that of `PERMANENT_LOCK_TIME`, makes the account unusable.
     let is = |name: &str, holds: fn(&DirectoryTime, &DirectoryTime) -> bool| {
         entry.text(name).is_some_and(|text| DirectoryTime::from_generalized(text).is_none_or(|time| holds(&time, &now)))
     };
@@ -137,7 +137,7 @@ fn status(entry: &Entry, honours_locks: bool, directory: &Directory, now: Direct
     }
 }
 
-/// Notes what a policy's entry tells about the locks that slapd has written.
+/// Records what a policy entry implies about the locks that slapd has written.
 pub(super) fn note_policy(policies: &mut Policies, entry: &Entry) {
     let changed = entry.text("modifyTimestamp").and_then(DirectoryTime::from_generalized);
     policies.last_change = policies.last_change.max(changed.map_or(PolicyChange::Hidden, PolicyChange::At));

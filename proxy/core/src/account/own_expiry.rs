@@ -25,8 +25,8 @@ pub fn search(dn: &str, kind: Kind) -> Search {
     Search::of_entry(dn, attributes)
 }
 
-/// Returns the search that tells whether the date in the entry applies. 389 DS leaves the date in place when the account
-/// gets a local policy without expiry.
+/// Returns the search that determines whether the date in the entry applies. 389 DS leaves the date in place when the
+/// account gets a local policy without expiry.
 pub fn policy_search(entry: &Entry, directory: &Directory) -> Option<Search> {
     entry.text("passwordExpirationTime")?;
     Some(Search::of_entry(directory_server_389::local_policy(entry, directory)?, &[EXPIRY_SWITCH]))
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_future_date_that_applies_is_an_expiry() {
+    fn only_a_future_date_that_the_policy_enforces_is_reported_as_an_expiry() {
         const DATE: &str = "20300101000000Z";
         let entry = |attributes: &[(&str, &str)]| Entry {
             dn: String::new(),

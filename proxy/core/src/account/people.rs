@@ -1,4 +1,4 @@
-//! Finds the owners of accounts: by a login, a mail address, a part of a name or a bind name.
+//! Finds users by login, mail address, part of a name, or bind name.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -14,16 +14,17 @@ use super::lookup::{LoginName, Lookup, is_dn};
 use super::read;
 use super::time::DirectoryTime;
 
-/// The most people that one search returns.
+/// The maximum number of users that one search returns.
 const MAX_PEOPLE: u32 = 50;
-/// The most locked accounts that are listed.
+/// The maximum number of locked accounts that are listed.
 const MAX_LOCKED_ACCOUNTS: u32 = 200;
-/// How much older than the longest lock a mark may be and still count as recent. It covers any wrong clock.
+/// How much older than the longest lockout duration a lock timestamp may be and still count as recent. The margin
+/// covers clock errors.
 const LOCK_MARGIN: Duration = Duration::from_secs(24 * 3600);
 /// Active Directory also takes these as a bind name ([MS-ADTS] 5.1.1.1.1), without a domain.
 const OTHER_NAMES: &[&str] = &["sAMAccountName", "displayName", "canonicalName"];
 
-/// An account's owner, as the directory describes them.
+/// A user, as described in the directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Person {
@@ -42,7 +43,7 @@ impl Person {
         self.display_name.as_deref().unwrap_or(&self.login)
     }
 
-    /// Returns the login, unless [`Self::name`] says the same.
+    /// Returns the login, unless [`Self::name`] returns the same text.
     pub fn other_login(&self) -> Option<&str> {
         (self.name() != self.login).then_some(&self.login)
     }
@@ -68,7 +69,7 @@ impl From<&config::People> for People {
     fn from(people: &config::People) -> Self {
         let config::People { filter, name_attributes, display_name_attribute } = people;
         Self {
-            // The rules of the configuration refuse a text that is no filter.
+            // Configuration validation rejects an invalid filter, so the fallback is never used.
             filter: Filter::parse(filter).unwrap_or_else(|_| Filter::present("objectClass")),
             name_attributes: name_attributes.clone(),
             display_name_attribute: display_name_attribute.clone(),
@@ -93,8 +94,8 @@ impl People {
 
     /// Returns the searches for the accounts that may be locked.
     ///
-    /// Directories keep the mark of a lock that is over until the next login. Such marks can fill an answer, so recent
-    /// ones get a search of their own.
+    /// Directories keep the lock attribute of an expired lockout until the next login. Such entries can fill a search
+    /// result, so recent lockouts get a search of their own.
     pub fn locked(&self, directory: &Directory, now: DirectoryTime) -> Vec<Search> {
         let longest = directory.policies.longest_lock().filter(|_| !directory.has_hidden_policy());
         let since = now.before(longest.unwrap_or_default().saturating_add(LOCK_MARGIN));
@@ -109,7 +110,8 @@ impl People {
                 let any = Filter::at_least("krbLoginFailedCount", &fewest.to_string());
                 vec![Filter::all([any.clone(), recent("krbLastFailedAuth")]), any]
             }
-            // Unlike the others, it has no mark for a lock without an end. So older locks are over if all policies end them.
+            // Unlike other directories, Active Directory has no special value for a permanent lockout. So older
+            // lockouts have expired if every policy has a limited duration.
             Kind::ActiveDirectory => {
                 let recent = Filter::at_least("lockoutTime", &since.file_time().to_string());
                 if longest.is_some() { vec![recent] } else { vec![recent, Filter::at_least("lockoutTime", "1")] }
@@ -118,7 +120,7 @@ impl People {
         filters.into_iter().flat_map(|filter| self.below(directory, filter, MAX_LOCKED_ACCOUNTS)).collect()
     }
 
-    /// Returns the search for the owner of a bind name, or `None` if it is not one of this directory.
+    /// Returns the search for the user with this bind name, or `None` if the name does not belong to this directory.
     pub fn owner_of(&self, name: &str, directory: &Directory) -> Option<OwnerSearch> {
         let (mut searches, name) = match Lookup::of(name.as_bytes(), directory)? {
             Lookup::Entry(search) => (vec![search], None),
@@ -130,7 +132,7 @@ impl People {
         Some(OwnerSearch { searches, name })
     }
 
-    /// Returns the owner of an entry.
+    /// Returns the user that an entry describes.
     pub fn person(&self, entry: &Entry) -> Person {
         let text = |attribute: &String| entry.text(attribute).map(str::to_owned);
         let login = self.name_attributes.iter().find_map(text).unwrap_or_else(|| login_of(&entry.dn).into_owned());
@@ -179,10 +181,10 @@ impl People {
     }
 }
 
-/// The search for the owner of a bind name.
+/// The search for the user with a given bind name.
 pub struct OwnerSearch {
     pub searches: Vec<Search>,
-    /// A name of Active Directory, which more entries than the owner's may match.
+    /// An Active Directory name, which may match other entries besides the user's.
     name: Option<LoginName>,
 }
 
@@ -258,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_person_has_the_first_name_that_the_directory_shows() {
+    fn a_persons_name_comes_from_the_first_attribute_that_the_entry_has() {
         let people = People::from(&config::People::default());
         let person = people.person(&entry(&[("mail", "alice@corp.example"), ("sAMAccountName", "amoreau")]));
         assert_eq!((person.login.as_str(), person.name()), ("amoreau", "amoreau"));
@@ -268,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn special_characters_stay_in_the_value() {
+    fn special_characters_in_a_search_term_are_escaped_in_the_filter() {
         let people = People::from(&config::People::default());
         let [search] = &people.called(&["*)(uid=*".to_owned()], &directory(Kind::OpenLdap))[..] else {
             panic!("one base DN")
@@ -281,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn every_name_with_a_domain_leads_back_to_its_account() {
+    fn every_domain_qualified_name_resolves_to_its_account() {
         let entry = entry(&[("userPrincipalName", "alice@mail.example"), ("sAMAccountName", "amoreau")]);
         assert_eq!(bind_names(&entry, &directory(Kind::OpenLdap)), ["uid=amoreau,dc=corp"]);
         let directory = directory(Kind::ActiveDirectory);
@@ -296,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bind_name_yields_its_login() {
+    fn the_login_is_extracted_from_a_bind_name() {
         for (name, login) in [
             ("uid=alice,dc=corp", "alice"),
             ("CN = alice , dc=corp", "alice"),

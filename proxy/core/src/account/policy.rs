@@ -8,15 +8,15 @@ use bindproxy_codec::name::FoldedName;
 use super::lockout::{AccountPolicy, Lockout, LockoutPolicy};
 use super::time::DirectoryTime;
 
-/// A policy as the directory has it.
+/// A password policy as stored in the directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PasswordPolicy {
     pub(super) lockout: Lockout,
-    /// False if a lock in an entry has no effect. OpenLDAP may heed locks although it sets none.
+    /// False if a lock in an entry has no effect. OpenLDAP may enforce locks even under a policy that never sets them.
     pub(super) honours_locks: bool,
     /// `None`: until an administrator unlocks the account.
     pub(super) lock_time: Option<Duration>,
-    /// False if 389 DS does not write `pwdUpdateTime` under it.
+    /// False if 389 DS does not write `pwdUpdateTime` under this policy.
     pub(super) tracks_passwords: bool,
 }
 
@@ -27,13 +27,14 @@ impl From<Lockout> for PasswordPolicy {
     }
 }
 
-/// The policy of the accounts that name none.
+/// The policy for accounts that name no policy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum DefaultPolicy {
     Read(PasswordPolicy),
-    /// OpenLDAP names it in `cn=config` only. It is one of those that were read.
+    /// OpenLDAP names the default policy only in `cn=config`. It is one of the policies that were read.
     OneOfSeveral,
-    /// It is one of those that were read, or one that the directory hides or has cut from the list.
+    /// The default is either one of the policies that were read, or one that the directory hides or has truncated from
+    /// the list.
     PerhapsHidden,
     #[default]
     Unread,
@@ -59,10 +60,10 @@ impl PolicyChange {
 pub struct Policies {
     /// `lockoutPolicy` of the configuration.
     pub(super) configured: Option<Lockout>,
-    /// True if it stands for the policies that cannot be read.
+    /// True if the configured policy substitutes for the policies that cannot be read.
     pub(super) configured_covers_hidden: bool,
     pub(super) default_policy: DefaultPolicy,
-    /// By folded DN. `None`: it cannot be read.
+    /// The policies by folded DN. `None` for a policy that cannot be read.
     pub(super) named: BTreeMap<Vec<u8>, Option<PasswordPolicy>>,
     /// True if the default policy holds for all accounts, whichever policy they name.
     pub(super) ignores_references: bool,
@@ -72,12 +73,12 @@ pub struct Policies {
     pub(super) is_default_presumed: bool,
     /// True if the server names the policy of each account that has one, even if the entry stores no reference.
     pub(super) generates_references: bool,
-    /// The sampled accounts that name a policy, less those that name none.
+    /// The number of sampled accounts that name a policy, minus the number that name none.
     pub(super) lead_of_references: i32,
     pub(super) last_change: PolicyChange,
     /// The lowest `pwdMaxFailure` without `pwdLockout`. slapd writes a lock at that count, but ignores it.
     pub(super) lowest_ignored_threshold: Option<u32>,
-    /// What early lockouts have shown, by the folded DN of the policy that their accounts name.
+    /// The policies inferred from early lockouts, by the folded DN of the policy that the affected accounts name.
     pub(super) observed: BTreeMap<Option<Vec<u8>>, Lockout>,
 }
 
@@ -86,12 +87,12 @@ pub struct Policies {
 pub(super) enum PolicyReference<'e> {
     Default,
     Named(&'e str),
-    /// The server names it, but the entry does not. It is usually the default policy.
+    /// The server generates the reference, but the entry does not store it. It is usually the default policy.
     Generated(&'e str),
-    /// A server that generates references names none.
+    /// The server generates references, but returns none for this entry.
     NoPolicy,
     Hidden,
-    /// It is hidden, at a directory whose policies can all be listed.
+    /// The reference is hidden, but all policies of the directory can be listed.
     OneOfListed,
 }
 
@@ -109,14 +110,14 @@ impl<'e> PolicyReference<'e> {
 pub(super) struct AppliedPolicy {
     /// The policy that the proxy applies. The configured one may make it stricter than `read`.
     pub(super) enforced: AccountPolicy,
-    /// The policy as the directory has it, if it could be read.
+    /// The policy as stored in the directory, if it could be read.
     pub(super) read: Option<PasswordPolicy>,
     /// True if the directory may lock the account sooner than `enforced` says.
     pub(super) may_be_stricter: bool,
 }
 
 impl AppliedPolicy {
-    /// Returns the best knowledge of what the directory itself does.
+    /// Returns the best estimate of the policy that the directory itself enforces.
     pub(super) fn in_force(self) -> Option<PasswordPolicy> {
         let reported = match self.enforced {
             AccountPolicy::Own(lockout) | AccountPolicy::Assumed(lockout) => Some(PasswordPolicy::from(lockout)),
@@ -148,7 +149,7 @@ impl Policies {
         self.configured.is_some() || self.default_policy != DefaultPolicy::Unread
     }
 
-    /// Returns true if accounts that name no policy get the strictest, because it is not known which is theirs.
+    /// Returns true if accounts that name no policy get the strictest policy, because the default policy is not known.
     pub fn is_ambiguous(&self) -> bool {
         self.configured.is_none() && self.default_policy == DefaultPolicy::OneOfSeveral && !self.generates_references
     }
@@ -161,7 +162,7 @@ impl Policies {
         self.lead_of_references += if names_policy { 1 } else { -1 };
     }
 
-    /// Returns true if the policy of such an account is none of those that were read.
+    /// Returns true if the policy of an account with this reference is none of the policies that were read.
     pub(super) fn is_known_to_be_hidden(&self, reference: PolicyReference<'_>) -> bool {
         let shows_lockout = self.named.values().flatten().any(|policy| policy.lockout != Lockout::Never);
         reference.dn().map_or(self.configured.is_some() && !shows_lockout, |dn| self.get(dn).is_none())
@@ -202,7 +203,7 @@ impl Policies {
         })
     }
 
-    /// Merges all that is known into a policy that is safe for every account under one of them.
+    /// Merges all known policies into one that is safe for every account under any of them.
     pub(super) fn strictest(&self) -> Option<Lockout> {
         let named = self.named.values().flatten().filter(|_| !self.ignores_references).copied();
         let read = named.chain(self.read_default()).map(|policy| policy.lockout);
@@ -233,7 +234,8 @@ impl Policies {
             own(self.configured.unwrap_or(Lockout::Never).strictest(policy.lockout), Some(policy))
         };
         // An administrator exempts a busy service account by giving it a policy that never locks. If only the default
-        // policy never locks, the configured one stands for a backend that does, and the account is an ordinary one.
+        // policy never locks, the configured policy describes a backend that does, and the account is treated as an
+        // ordinary one.
         let named = |policy: PasswordPolicy| match policy.lockout {
             Lockout::Never => AppliedPolicy { enforced: AccountPolicy::exempt_from(self.configured), ..read(policy) },
             Lockout::After(_) => read(policy),
@@ -252,7 +254,8 @@ impl Policies {
             (PolicyReference::Generated(dn), _, configured) => {
                 self.get(dn).map_or(configured.map_or(assumed, |configured| own(configured, None)), read)
             }
-            // If most accounts have no policy, none of them was exempted, and the configured one stands for their backend.
+            // If most accounts have no policy, they were not exempted on purpose, and the configured policy describes
+            // their password backend.
             (PolicyReference::NoPolicy, _, Some(configured)) if self.lead_of_references < 0 => own(configured, None),
             (PolicyReference::NoPolicy, _, _) => named(Lockout::Never.into()),
             (PolicyReference::Default, DefaultPolicy::Read(policy), _) => read(policy),
@@ -305,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn an_account_gets_its_own_policy_or_the_safest_known() {
+    fn an_account_gets_its_own_policy_or_else_the_strictest_known_policy() {
         use AccountPolicy::{Assumed, Own};
         use PolicyReference::{Hidden, Named};
         let five = DefaultPolicy::Read(after(5).into());
@@ -339,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn an_account_whose_own_policy_never_locks_is_exempt_from_the_configured_one() {
+    fn an_account_whose_own_policy_never_locks_is_exempt_from_the_configured_policy() {
         let default_policy = DefaultPolicy::Read(Lockout::Never.into());
         let mut policies = Policies { configured: Some(after(5)), default_policy, ..Policies::default() };
         policies.add("cn=exempt", Some(Lockout::Never.into()));

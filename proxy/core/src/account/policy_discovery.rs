@@ -16,7 +16,7 @@ use super::state::Unreadable;
 use super::time::DirectoryTime;
 use super::{active_directory, controller, directory_server_389, free_ipa, opendj, read};
 
-/// The policy of a directory and the rights of the reader account rarely change.
+/// The policy of a directory and the permissions of the service account rarely change.
 pub const POLICY_DISCOVERY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The attributes of the rootDSE that [`begin`] needs.
@@ -43,29 +43,29 @@ const LIGHTWEIGHT: &str = "1.2.840.113556.1.4.1851";
 /// SAM_NORMAL_USER_ACCOUNT ([MS-SAMR] 2.2.1.9).
 const NORMAL_USER: &str = "805306368";
 
-/// The most policies that are read.
+/// The maximum number of policies that are read.
 const MAX_POLICIES: u32 = 100;
-/// The number of accounts that are checked for hidden attributes. What is hidden in another one is found when it is
-/// read.
+/// The number of accounts that are checked for hidden attributes. Hidden attributes of any other account are detected
+/// when that account is read.
 pub const SAMPLE: u32 = 20;
 
 /// What the configuration says about the directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Configured {
-    /// Empty: those of the directory.
+    /// If empty, the directory's naming contexts are used.
     pub base_dns: Vec<String>,
     pub lockout: Option<Lockout>,
-    /// True if `lockout` stands for the policies that cannot be read.
+    /// True if `lockout` substitutes for the policies that cannot be read.
     pub covers_hidden: bool,
     pub passes_through: bool,
 }
 
-/// A question to the directory about itself.
+/// A query about the directory's own configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PolicyDiscoveryQuery {
-    /// The policy of the accounts that name none. The entry of a domain also names its PDC emulator.
+    /// The policy for accounts that name no policy. The entry of a domain also names its PDC emulator.
     DefaultPolicy,
-    /// Any Kerberos principal, by which FreeIPA is known if its rootDSE does not tell.
+    /// Any Kerberos principal, which identifies FreeIPA if its rootDSE does not.
     Principal,
     /// The `ipaConfigString` of FreeIPA, which can turn the lockout off.
     IpaConfig,
@@ -76,7 +76,7 @@ pub enum PolicyDiscoveryQuery {
     Trusts,
     /// Entries of 389 DS that show when their password was changed.
     Tracking,
-    /// An account of which a domain controller shows the counter.
+    /// An account whose failure count the domain controller shows.
     Counter,
     /// Whether a domain controller is read-only.
     Role,
@@ -88,7 +88,8 @@ pub fn is_lightweight(root: &Entry) -> bool {
     root.has_value("supportedCapabilities", LIGHTWEIGHT)
 }
 
-/// Recognises the directory by its rootDSE. Returns `None` if it is none whose accounts can be read.
+/// Identifies the directory by its rootDSE. Returns `None` if the proxy cannot read accounts from this kind of
+/// directory.
 pub fn begin(root: &Entry, configured: &Configured, answered_at: DirectoryTime) -> Option<Directory> {
     let kind = kind(root)?;
     let mut directory = Directory {
@@ -229,7 +230,7 @@ pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries:
             };
             policies.default_policy = read.map_or(DefaultPolicy::Unread, DefaultPolicy::Read);
         }
-        // A KDC may also keep its principals in a 389 DS that counts by itself.
+        // A KDC may also store its principals in a plain 389 DS, which counts failures itself.
         PolicyDiscoveryQuery::Principal => {
             let counts = entries.iter().any(|entry| entry.text("passwordRetryCount").is_some());
             if !counts && policies.read_default().is_none_or(|policy| policy.lockout == Lockout::Never) {
@@ -254,8 +255,8 @@ pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries:
             let lets_in = entries.iter().any(|trust| !matches!(trust.text("trustDirection"), Some("0" | "1")));
             directory.gaps.extend(lets_in.then_some(UnprotectedReason::OtherDomains));
         }
-        // A local policy has its own `passwordTrackUpdateTime`, so only entries under the default policy tell about the
-        // global one.
+        // A local policy has its own `passwordTrackUpdateTime`, so only entries under the default policy reveal the
+        // global setting.
         PolicyDiscoveryQuery::Tracking => {
             let has_default_policy = |entry: &Entry| {
                 policies.ignores_references || entry.text(directory_server_389::POLICY_REFERENCE).is_none()
@@ -292,7 +293,8 @@ fn learn_domain(directory: &mut Directory, entry: &Entry) {
     }
 }
 
-/// Returns the searches for the policies that accounts can name. They often stand outside of the configured bases.
+/// Returns the searches for the policies that accounts can name. Policies are often stored outside the configured
+/// bases.
 pub fn policies(directory: &Directory, root: &Entry) -> Vec<Search> {
     let classes: &[&str] = match directory.kind {
         _ if directory.policies.ignores_references => return Vec::new(),
@@ -300,8 +302,8 @@ pub fn policies(directory: &Directory, root: &Entry) -> Vec<Search> {
         Kind::DirectoryServer389 => &["ldapSubEntry", "passwordPolicy"],
         Kind::FreeIpa => &["krbPwdPolicy"],
         Kind::ActiveDirectory => &["msDS-PasswordSettings"],
-        // Everybody may read a subentry by default. At a site that shows no account, the strict policy of a few
-        // administrators would then hold for all. So a subentry is read only when an account names it.
+        // By default, anyone may read a subentry. At a site where no account is visible, the strict policy of a few
+        // administrators would then be applied to all accounts. So a subentry is read only when an account names it.
         Kind::OpenDj => return Vec::new(),
     };
     let filter = Filter::all(classes.iter().map(|class| Filter::equals("objectClass", class)));
@@ -310,8 +312,8 @@ pub fn policies(directory: &Directory, root: &Entry) -> Vec<Search> {
     below(&bases, &filter, &read::requested_policy_attributes(directory.kind), MAX_POLICIES)
 }
 
-/// Returns the searches for the grace limits of FreeIPA. They are no part of [`policies`]: they hold also where the lockout
-/// is turned off, and a policy that hides its limit can still be read.
+/// Returns the searches for the grace limits of FreeIPA. They are separate from [`policies`]: grace limits apply even
+/// where the lockout is turned off, and a policy that hides its limit can still be read.
 pub fn grace_limits(directory: &Directory, root: &Entry) -> Vec<Search> {
     let policies = Filter::equals("objectClass", "krbPwdPolicy");
     match directory.kind {
@@ -320,12 +322,12 @@ pub fn grace_limits(directory: &Directory, root: &Entry) -> Vec<Search> {
     }
 }
 
-/// Returns the searches for entries that name a policy, each in its only attribute. They find the policies that the
-/// reader account cannot list, but may have to look at every entry.
+/// Returns the searches for entries that name a policy; each search requests only the attribute with the reference.
+/// They find the policies that the service account cannot list, but may have to scan every entry.
 pub fn references(directory: &Directory) -> Vec<Search> {
     let attribute = match directory.kind {
         _ if directory.policies.ignores_references => return Vec::new(),
-        // Every account names one, and whoever may read one policy may list them all.
+        // Every account names a policy, and an account that may read one policy may list them all.
         Kind::FreeIpa => return Vec::new(),
         Kind::ActiveDirectory => "msDS-PSOApplied",
         Kind::OpenLdap | Kind::DirectoryServer389 => read::reference(directory.kind),
@@ -337,7 +339,8 @@ pub fn references(directory: &Directory) -> Vec<Search> {
     below(&directory.base_dns, &Filter::present(attribute), &[attribute], MAX_POLICIES)
 }
 
-/// Returns the search for the settings of OpenLDAP that name the default policy, each in its only attribute.
+/// Returns the search for the OpenLDAP settings that name the default policy; it requests only the attribute with that
+/// name.
 pub fn default_policy_search(directory: &Directory) -> Option<Search> {
     const DEFAULT: &str = "olcPPolicyDefault";
     match directory.kind {
@@ -351,7 +354,7 @@ pub fn update_strictest_policy(directory: &mut Directory) {
     directory.lockout = directory.policies.strictest();
 }
 
-/// Returns the searches for some accounts, to find out what can be read of them.
+/// Returns the searches for a sample of accounts, to find out which of their attributes are readable.
 pub fn samples(directory: &Directory, size: u32) -> Vec<Search> {
     samples_below(&directory.base_dns, directory, size)
 }
@@ -381,15 +384,16 @@ pub(super) fn below(bases: &[String], filter: &Filter, attributes: &[&str], size
     bases.iter().map(search).collect()
 }
 
-/// Returns the default naming context, or else all.
+/// Returns the default naming context, or else all naming contexts.
 pub fn suffixes(root: &Entry) -> Vec<String> {
     root.text("defaultNamingContext").map_or_else(|| naming_contexts(root).collect(), |dn| vec![dn.to_owned()])
 }
 
-/// The directory cuts its time down to whole seconds, so failures count up to a second longer.
+/// The directory truncates its time to whole seconds, so failures count for up to a second longer.
 ///
-/// It is compared with the time of the answer. By that of the question, a busy server that takes five seconds would seem
-/// five seconds ahead. Its failures would look expired while it still counts them, and the next guess could lock.
+/// The reported time is compared with the time of the response. Compared with the time of the request, a busy server
+/// that takes five seconds would seem five seconds ahead. Its failures would look expired while it still counts them,
+/// and the next guess could lock the account.
 fn set_clock(directory: &mut Directory, reported: Option<&str>, answered_at: DirectoryTime) {
     if let Some(reported) = reported.and_then(DirectoryTime::from_generalized) {
         directory.clock_lead = Some(ClockLead::between(reported, answered_at));
@@ -420,7 +424,7 @@ mod tests {
 
     const ASKED: DirectoryTime = DirectoryTime(1_797_534_000_500_000);
 
-    /// Runs the first questions with these entries as their answers.
+    /// Runs the initial discovery queries with these entries as their results.
     fn survey(root: &[(&str, &str)], answers: &[(PolicyDiscoveryQuery, &[(&str, &str)])]) -> Directory {
         let root = entry(root);
         let mut directory = begin(&root, &Configured::default(), ASKED).unwrap();
@@ -433,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn the_domains_of_a_windows_forest_are_learned() {
+    fn the_domains_of_a_windows_forest_are_discovered() {
         let root = [
             ("supportedCapabilities", ACTIVE_DIRECTORY),
             ("defaultNamingContext", "DC=corp,DC=example"),
@@ -469,7 +473,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_only_controller_is_known_by_its_settings_or_its_capabilities() {
+    fn a_read_only_controller_is_detected_by_its_settings_or_its_capabilities() {
         let root = [("supportedCapabilities", ACTIVE_DIRECTORY), ("dsServiceName", "CN=NTDS Settings,CN=DC2")];
         let by_settings =
             |reported| survey(&root, &[(PolicyDiscoveryQuery::Role, &[("msDS-isRODC", reported)])]).is_read_only();
@@ -482,7 +486,7 @@ mod tests {
     }
 
     #[test]
-    fn the_pdc_emulator_is_known_only_at_windows_and_only_if_the_domain_names_it() {
+    fn the_pdc_emulator_is_known_only_on_windows_and_only_if_the_domain_names_it() {
         let is_pdc_emulator = |vendor, domain: &[(&str, &str)]| {
             let root = [("supportedCapabilities", ACTIVE_DIRECTORY), ("vendorName", vendor)];
             let domain = survey(&root, &[(PolicyDiscoveryQuery::DefaultPolicy, domain)]).domain;
@@ -495,7 +499,7 @@ mod tests {
     }
 
     #[test]
-    fn principals_mean_free_ipa_unless_389_ds_counts_itself() {
+    fn kerberos_principals_indicate_free_ipa_unless_389_ds_counts_failures_itself() {
         let root = [("vendorName", "389 Project"), ("defaultNamingContext", "dc=corp")];
         let on = directory_server_389::POLICY_ATTRIBUTES.iter().map(|name| (*name, "3")).collect::<Vec<_>>();
         for (answers, kind) in [

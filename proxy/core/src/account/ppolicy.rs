@@ -1,11 +1,13 @@
-//! The attributes of the LDAP password policy (draft-behera-ldap-password-policy) that OpenLDAP and OpenDJ keep alike.
+//! The attributes of the LDAP password policy (draft-behera-ldap-password-policy) that OpenLDAP and OpenDJ have in
+//! common.
 
 use super::policy::AppliedPolicy;
 use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, Unreadable};
 use super::time::DirectoryTime;
 use super::visible_entry::{self, VisibleEntry};
 
-/// Reads the change and the failures. The caller puts in the lock and the status, in which the two differ.
+/// Reads the password change time and the failures. The caller fills in the lock and the status, which differ between
+/// OpenLDAP and OpenDJ.
 pub(super) fn facts_of_open_account(
     visible: VisibleEntry<'_>,
     policy: AppliedPolicy,

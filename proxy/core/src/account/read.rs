@@ -31,15 +31,16 @@ pub fn attributes(kind: Kind) -> Vec<&'static str> {
     }
 }
 
-/// Matches accounts. The reader account cannot see which entries have a password, so this goes by the usual classes,
-/// and by the traces that a password leaves in any other entry.
+/// Matches accounts. The service account cannot see which entries have a password, so the filter matches the usual
+/// object classes, and any other entry with attributes that result from having a password.
 pub fn accounts(kind: Kind) -> Filter {
     let traces: &[&str] = match kind {
         Kind::OpenLdap => &["pwdChangedTime", "pwdFailureTime"],
         Kind::DirectoryServer389 => &["pwdUpdateTime", "passwordRetryCount"],
         Kind::FreeIpa => &["krbLoginFailedCount"],
         Kind::ActiveDirectory => return Filter::equals("objectClass", "user"),
-        // It hides an entry if any attribute of the filter is hidden, so a hidden trace would look like no account.
+        // OpenDJ omits an entry if any attribute in the filter is hidden, so filtering on a hidden attribute would make
+        // the account look nonexistent.
         Kind::OpenDj => return Filter::present("objectClass"),
     };
     Filter::any([usual_accounts(kind)].into_iter().chain(traces.iter().map(|trace| Filter::present(trace))))
@@ -82,7 +83,7 @@ pub fn watched(directory: &Directory) -> Vec<&'static str> {
 }
 
 /// Narrows `filter` to the entries in which nothing is hidden, so that one search is enough for them. Returns `None` if
-/// no filter can tell.
+/// no filter can detect hidden attributes.
 pub fn fully_visible(filter: &Filter, directory: &Directory) -> Option<Filter> {
     let is_visible = |attribute: &&str| {
         if may_be_present(attribute, directory) {
@@ -183,8 +184,8 @@ pub fn state(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Result
 
 /// Returns the attribute without which nothing else in this entry can be trusted.
 ///
-/// At OpenDJ, an account that names no policy either hides it, or has its password checked by another server. That one
-/// counts the failures, so an entry without any would give a guesser new attempts.
+/// In OpenDJ, an account that names no policy either hides the reference, or has its password checked by another
+/// server. That server counts the failures, so trusting an entry that shows none would give an attacker new attempts.
 pub fn missing_essential(entry: &Entry, kind: Kind) -> Option<&'static str> {
     match kind {
         Kind::OpenDj => Some(opendj::policy::REFERENCE).filter(|attribute| entry.text(attribute).is_none()),
@@ -192,7 +193,7 @@ pub fn missing_essential(entry: &Entry, kind: Kind) -> Option<&'static str> {
     }
 }
 
-/// Reads the state of an account as far as it can be seen.
+/// Reads the visible part of an account's state.
 pub fn reading(
     visible: VisibleEntry<'_>,
     directory: &Directory,
@@ -285,7 +286,7 @@ fn reference_in<'e>(visible: VisibleEntry<'e>, directory: &Directory) -> PolicyR
     }
 }
 
-/// At some directories, an account also names the default policy, for which the written one stands.
+/// In some directories, an account explicitly names the default policy, for which the configured policy substitutes.
 pub fn is_default_policy(dn: &str, kind: Kind) -> bool {
     match kind {
         Kind::FreeIpa => free_ipa::is_global_policy(&policy::folded(dn)),
@@ -406,9 +407,9 @@ mod tests {
         assert_eq!(state(&lately, &lately, "0"), Ok((change, 2, Lock::Open)));
     }
 
-    /// The entries are what Microsoft's schema says that a global catalog and a second controller have.
+    /// The entries match what Microsoft's schema specifies for a global catalog and for a second controller.
     #[test]
-    fn a_missing_counter_is_zero_only_at_a_controller_that_shows_others() {
+    fn a_missing_failure_count_is_zero_only_if_the_controller_shows_it_for_other_accounts() {
         let mut directory = directory(Kind::ActiveDirectory);
         let catalog = entry(&[("objectGUID", &["a"])]);
         let unused = entry(&[("objectGUID", &["a"]), ("pwdLastSet", &["1"])]);
@@ -420,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_only_controller_is_believed_only_while_it_counts_failures_of_the_present_password() {
+    fn a_read_only_controller_is_trusted_only_while_it_counts_failures_of_the_current_password() {
         let mut directory = directory(Kind::ActiveDirectory);
         directory.set_read_only();
         let file_time = |ago: i64| ((NOW - ago + 11_644_473_600) * 10_000_000).to_string();

@@ -1,4 +1,4 @@
-//! Calculates for administrators if an old password on a device can lock its owner's account.
+//! Calculates, for administrators, whether an old password on a device can lock the user's account.
 
 use std::time::Duration;
 
@@ -15,8 +15,8 @@ pub struct TtlRange {
     pub max_ttl: Duration,
 }
 
-/// Calculates the effect of one device that keeps sending an old password. `ttls` is `None` if failures are
-/// remembered until the account changes.
+/// Calculates the effect of one device that keeps sending an old password. `ttls` is `None` if failures are cached
+/// until the account changes.
 pub fn of(lockout: Lockout, ttls: Option<TtlRange>) -> Safety {
     let Lockout::After(policy) = lockout else { return Safety::NoLockout };
     let max_failures = policy.max_failures;
@@ -58,7 +58,8 @@ impl TtlRange {
         for level in 0..policy.max_failures.saturating_sub(1) {
             let pause = self.of_level(level);
             elapsed = elapsed.saturating_add(pause);
-            // A directory that lists failures expires each one separately. The others reset after a pause.
+            // A directory that lists failures expires each one separately. Other directories reset the whole count
+            // after a period without failures.
             if !counts_after(policy, if kind.lists_failures() { elapsed } else { pause }) {
                 return None;
             }
@@ -68,8 +69,8 @@ impl TtlRange {
 
     /// Counts the failures of one password until the directory forgets them, or returns `None` if it never does.
     ///
-    /// Active Directory and 389 DS forget all failures after a time without any, so the TTL has to grow beyond that
-    /// time. A little pessimistic for OpenLDAP, which forgets each failure by itself.
+    /// Active Directory and 389 DS reset the failure count after a period without failures, so the TTL has to grow
+    /// beyond that period. This is slightly pessimistic for OpenLDAP, which expires each failure separately.
     fn failures_that_add_up(self, policy: &LockoutPolicy) -> Option<u32> {
         let window = policy.window.filter(|window| self.max_ttl > *window)?;
         let (mut failures, mut life) = (1, self.ttl);
@@ -114,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn safety_follows_from_threshold_window_and_ttls() {
+    fn lockout_safety_is_derived_from_the_threshold_the_window_and_the_ttls() {
         let policy = |max_failures, window| {
             let window = some_unless_zero(Duration::from_secs(window));
             Lockout::After(LockoutPolicy { max_failures, window, lockout: None })
@@ -140,7 +141,7 @@ mod tests {
                 "ThresholdTooLow",
                 "one old password causes 1 failure and the lockout threshold is 1;",
             ),
-            // After 0 and 10 seconds, and after 15 and 45 minutes. The next one comes an hour later.
+            // The failures occur after 0 and 10 seconds, and after 15 and 45 minutes. The next one comes an hour later.
             (
                 policy(5, 1800),
                 Some(DEFAULT),

@@ -11,28 +11,28 @@ use super::kind::Kind;
 use super::lockout::AccountPolicy;
 use super::time::DirectoryTime;
 
-/// The reason why an entry does not tell the state of its account.
+/// The reason why the state of an account cannot be read from its entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Unreadable {
     #[error("the directory shows no entry of an account")]
     NoEntry,
-    /// All of them are outside its naming contexts, so no access rule would help.
+    /// All configured base DNs are outside the directory's naming contexts, so no access rule would help.
     #[error("the DNs in directory.baseDNs do not exist in this directory")]
     NoBase,
     /// 389 DS shows its disabled sample account to everybody, whatever the rules for real accounts are.
     #[error("the directory shows only disabled accounts")]
     OnlyDisabled,
-    /// The reader account has no right to this attribute.
+    /// The service account has no permission to read this attribute.
     #[error("the directory does not show {0}")]
     Hidden(&'static str),
 }
 
-/// The answer of one kind of directory, from which an [`AccountState`] is made.
+/// The directory-specific facts from an entry, from which an [`AccountState`] is built.
 pub(super) struct EntryFacts<'e> {
     pub(super) id: &'e [u8],
     pub(super) change: PasswordChange,
     pub(super) last_write: Option<DirectoryTime>,
-    /// Tells passwords apart whose `change` is the same.
+    /// Distinguishes passwords whose `change` is the same.
     pub(super) key_version: Option<u32>,
     pub(super) failures: Option<u32>,
     pub(super) aged_failures: u32,
@@ -48,25 +48,27 @@ pub(super) struct EntryFacts<'e> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccountState {
     pub account: AccountId,
-    /// The DN of the entry in which the directory counts.
+    /// The DN of the entry in which the directory counts failures.
     pub dn: Arc<str>,
     /// Changes whenever the password may have changed. Failed binds, locks and unlocks do not change it.
     pub password_version: PasswordVersion,
     pub changed: PasswordChange,
-    /// The last write to the entry, where that may have been a change of the password whatever `changed` says: 389 DS dates
-    /// a change only after it has answered.
+    /// The last write to the entry, if it may have been a password change regardless of `changed`: 389 DS records the
+    /// time of a change only after it has responded.
     pub last_write: Option<DirectoryTime>,
-    /// The failed binds to which the next one would be added. `None`: the counter is hidden.
+    /// The current failure count, to which the next failure would be added. `None` if the count is hidden.
     pub failures: Option<u32>,
     /// Further failures that the entry lists. They look too old to count, but the directory still counts them if its
     /// clock is behind ours.
     pub doubtful_failures: u32,
-    /// `None` if there is none, or the directory does not tell: 389 DS does only for the first and the one that locks.
+    /// `None` if there is no failure, or its time is not available: 389 DS reveals only the times of the first failure
+    /// and of the one that locks the account.
     pub last_failure: Option<DirectoryTime>,
-    /// No failure that the directory keeps for the account is older. `None` if that cannot be told.
+    /// A lower bound for the time of the oldest failure that the directory keeps for the account. `None` if it cannot
+    /// be determined.
     pub failures_began: Option<DirectoryTime>,
-    /// True if somebody has written to the entry since its last failure, at a directory that has no flag for a disabled
-    /// account. The refusal may have come from an access rule that no longer applies.
+    /// True if someone has written to the entry since its last failure, at a directory that has no flag for a disabled
+    /// account. The rejection may have come from an access rule that no longer applies.
     pub is_edited_since_failure: bool,
     /// True if another service checks the password, so that the entry shows neither its changes nor its lockouts.
     pub passes_through: bool,
@@ -80,7 +82,7 @@ pub struct AccountState {
     /// Set if the entry seems to have been locked sooner than `policy` allows.
     pub early_lockout: Option<Arc<EarlyLockout>>,
     pub directory: Kind,
-    /// The name that the server gives itself, where several behind one address may each have their own counter.
+    /// The server's own name, for cases where several servers behind one address may each have their own failure count.
     pub server: Option<Arc<str>>,
     /// The time of the read, by the directory's clock.
     pub read_at: DirectoryTime,
@@ -90,31 +92,32 @@ pub struct AccountState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub struct AccountId(pub [u8; 16]);
 
-/// A hash of an account and the last change of its password. It stands for the present password without knowing it.
+/// A hash of an account and its last password change. It identifies the current password without depending on its
+/// value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PasswordVersion(NonZeroU64);
 
-/// The last change that may have been one of the password.
+/// The last change that may have been a password change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PasswordChange {
-    /// There was none since the directory tracks them.
+    /// The password has not changed since the directory began tracking changes.
     Never,
     Password(DirectoryTime),
-    /// A change of the entry. 389 DS tells no more without `passwordTrackUpdateTime`.
+    /// A modification of the entry, which is all that 389 DS reports without `passwordTrackUpdateTime`.
     Entry(DirectoryTime),
-    /// The reader account may not see it, so the password version stays the same whatever happens.
+    /// The service account cannot read the change time, so the password version never changes.
     Hidden,
 }
 
-/// A password that has expired, under a policy of FreeIPA that may refuse it for that.
+/// An expired password, under a FreeIPA policy that may reject it because it has expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExpiredPassword {
     pub(crate) since: DirectoryTime,
-    /// `None` if the policy does not show it.
+    /// `None` if the policy's grace limit is not visible.
     pub(crate) grace_limit: Option<u32>,
 }
 
-/// What keeps the right password out, besides a lock.
+/// The conditions, other than a lockout, that make the directory reject the correct password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccountStatus {
     Usable,
@@ -129,7 +132,7 @@ pub enum AccountStatus {
     Unsure(UnknownStatus),
 }
 
-/// The reason why an entry does not tell if the right password is accepted.
+/// The reason why an entry does not show whether the correct password would be accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum UnknownStatus {
     #[error("the directory does not show {0}")]
@@ -150,12 +153,13 @@ pub enum UnknownStatus {
 pub enum Lock {
     Open,
     Until(DirectoryTime),
-    /// Until an administrator unlocks it.
+    /// Locked until an administrator unlocks the account.
     Permanent,
-    /// The next failure does not lock the account again, whatever the number of earlier ones. OpenLDAP keeps a lock
-    /// whose time is over until the next bind, and FreeIPA counts nothing until the failures that set it have aged.
+    /// The next failure does not lock the account again, regardless of the number of earlier failures. OpenLDAP keeps
+    /// an expired lock until the next bind, and FreeIPA counts nothing until the failures that caused the lockout have
+    /// expired.
     Over,
-    /// The reader account may not see it.
+    /// The service account cannot read the lock state.
     Hidden,
 }
 
@@ -165,7 +169,7 @@ pub enum LockEnd {
     Known,
     /// The policies that may apply have different lockout durations.
     Unknown,
-    /// Under one of them, the lockout has already ended.
+    /// Under one of the policies that may apply, the lockout has already ended.
     MayBeOver,
 }
 
@@ -195,8 +199,8 @@ impl AccountState {
 }
 
 impl ExpiredPassword {
-    /// Returns the version under which a refusal for this expiry is stored. It changes with the password, with the date of
-    /// the expiry and with the grace limit, each of which may let the refused password in.
+    /// Returns the version under which a rejection for this expiry is stored. It changes with the password, the
+    /// expiration date, and the grace limit, because a change to any of them may make the rejected password acceptable.
     ///
     /// The account's own version must not change with them. It is stored and shared, and another one would pass for a new
     /// password, which gives an attacker a new allowance.

@@ -1,7 +1,7 @@
 //! The accounts that FreeIPA keeps for applications, below `cn=sysaccounts`.
 //!
-//! It never locks them, but shows them only with a permission of their own. Without that the proxy cannot tell that they
-//! are exempt, and the soft lockout holds an application's right password back after a few wrong ones.
+//! FreeIPA never locks these accounts, but reading them requires a separate permission. Without it, the proxy cannot
+//! tell that they are exempt, and soft lockout throttles an application's correct password after a few incorrect ones.
 
 use bindproxy_codec::search::{Entry, Filter, Scope, Search, names};
 
@@ -36,7 +36,8 @@ fn container(suffix: &str) -> String {
     format!("cn=sysaccounts,cn=etc,{suffix}")
 }
 
-/// FreeIPA makes its suffix of the labels of its realm. Nothing else is taken, because it goes into a shell command.
+/// FreeIPA builds its suffix from the labels of its realm. No other form is accepted, because the suffix goes into a
+/// shell command.
 fn suffix_of(dn: &str) -> Option<String> {
     let dn = dn.to_ascii_lowercase();
     let parts: Vec<&str> = dn.split(',').map(str::trim).skip_while(|part| !part.starts_with("dc=")).collect();
@@ -50,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_has_the_suffix_if_that_is_safe_in_a_shell() {
+    fn the_permission_command_includes_the_suffix_only_if_it_is_shell_safe() {
         for (dn, suffix) in [
             ("uid=bindproxy,cn=sysaccounts,cn=etc,dc=example,dc=org", "dc=example,dc=org"),
             ("DC=my-corp, DC=example", "dc=my-corp,dc=example"),

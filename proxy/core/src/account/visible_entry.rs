@@ -1,13 +1,14 @@
-//! Tells an attribute without a value from one that the reader account may not see.
+//! Distinguishes an attribute without a value from one that the service account is not allowed to read.
 //!
 //! Both are missing in an entry. But a filter about an attribute that may not be searched is Undefined, and so is its
-//! negation (RFC 4511 section 4.5.1.7). Active Directory takes such an attribute for absent, so this tells nothing there.
+//! negation (RFC 4511 section 4.5.1.7). Active Directory treats such an attribute as absent, so this method does not
+//! work there.
 
 use bindproxy_codec::search::{Entry, Filter, Search};
 
 use super::time::DirectoryTime;
 
-/// An entry, and what is missing in it for lack of a right.
+/// An entry, and the attributes that are missing from it for lack of permission.
 #[derive(Clone, Copy)]
 pub struct VisibleEntry<'e> {
     pub entry: &'e Entry,

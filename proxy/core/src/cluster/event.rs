@@ -44,22 +44,22 @@ pub enum NodeEvent {
     Discovered {
         others: usize,
     },
-    /// This node's cache learned or forgot something.
+    /// This node's cache added or removed entries.
     Learned(Vec<StoreEffect>),
     /// This node's search cache has an update for the other members.
     Searches(SearchUpdate),
-    /// Effects were dropped because too many were queued. Compare with every member instead.
+    /// Effects were dropped because too many were queued. The node must compare its facts with every member instead.
     QueueOverflowed,
-    /// A session wants to try a password at the directory, and another member owns the name.
+    /// A session wants to try a password at the directory, and another member is the coordinator for the name.
     Ask {
         /// Unique within this run.
         ask: AskId,
         credential: Credential,
     },
-    /// A session no longer waits for the owner.
+    /// A session no longer waits for the coordinator.
     Withdrawn {
         ask: AskId,
-        /// The owner did not reply before the deadline.
+        /// The coordinator did not reply before the deadline.
         timed_out: bool,
     },
     /// The outcome of an attempt that another member granted.
@@ -72,7 +72,7 @@ pub enum NodeEvent {
         waiter: PeerWaiter,
         release: Release,
     },
-    /// The admin API asks every member.
+    /// The admin API sends a query to every member.
     Gather {
         /// Unique within this run; the replies carry it.
         number: u64,
@@ -89,11 +89,11 @@ pub enum NodeEvent {
     Rotated(KeyIds),
     /// Sent about every half second.
     Ticked,
-    /// This process shuts down: hand over all facts and say goodbye.
+    /// This process is shutting down: hand over all facts and notify the other members.
     Leave,
 }
 
-/// The reply to a session that asked the owner of a name.
+/// The reply to a session that asked the coordinator of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Permission {
     /// Ask the directory, and report the outcome with [`NodeEvent::Concluded`].
@@ -104,13 +104,13 @@ pub enum Permission {
     Waiting,
     /// Answer the client with this verdict; do not ask the directory.
     Verdict(Arc<Verdict>),
-    /// The member no longer owns the name, or its verdict is outdated by a fact known here. Ask again.
+    /// The member no longer coordinates the name, or a fact known here makes its verdict outdated. Ask again.
     AskAgain,
-    /// The owner cannot decide, and asking it again would not help.
+    /// The coordinator cannot decide, and asking it again would not help.
     Unable,
 }
 
-/// An order from the node to its event loop.
+/// An instruction from the node to its event loop.
 #[derive(Debug)]
 #[must_use = "effects must be performed"]
 pub enum NodeEffect<S> {
@@ -123,7 +123,7 @@ pub enum NodeEffect<S> {
     },
     Close {
         link: LinkId,
-        /// For the log.
+        /// The reason, for the log.
         why: &'static str,
     },
     /// Pass the decision on to the session.
@@ -136,11 +136,11 @@ pub enum NodeEffect<S> {
     /// Changes that came from other members, for metrics and the log. They must not be sent to peers again.
     /// Empty if the store has changed in a way that is not counted.
     Merged(Vec<StoreEffect>),
-    /// Other members have reported only logins with passwords that were already known as good.
+    /// Other members have reported only logins with passwords that were already known-good.
     Refreshed,
     /// Pass another member's update on to the search cache.
     Searches(SearchUpdate),
-    /// The admin API of another member asks. Reply with [`NodeEvent::Answered`].
+    /// The admin API of another member has sent a query. Reply with [`NodeEvent::Answered`].
     Answer {
         link: LinkId,
         number: u64,
@@ -156,7 +156,7 @@ pub enum NodeEffect<S> {
     /// Set the cluster clock, effective from the next event. It goes backwards only while the node joins and holds
     /// nothing yet.
     SetClock(Tick),
-    /// This node has joined, and so have those that started with it; listeners may open.
+    /// This node has joined, as have the members that started at the same time; listeners may open.
     Joined {
         /// False if the time limit for joining passed first.
         complete: bool,
@@ -173,7 +173,7 @@ pub enum NodeEffect<S> {
 /// An event for the metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetricEvent {
-    /// A pushed fact was new here.
+    /// A fact that another member pushed was new to this node.
     Propagated {
         /// Cluster time between sending and receiving.
         milliseconds: u64,

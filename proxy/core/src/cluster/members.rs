@@ -1,16 +1,16 @@
-//! The other members, as far as this node's own connections tell.
+//! The other members, as seen through this node's own connections.
 //!
 //! A member is one run of a process ([`NodeId`]). It is alive while connections in both directions are up, suspect when
-//! one of them is missing, and left after it said goodbye. It is forgotten a minute after its last connection broke, or
-//! at once when the next run of the same name connects.
+//! one of them is missing, and left after it has announced its departure. It is removed a minute after its last
+//! connection broke, or immediately when the next run with the same name connects.
 
 use std::collections::BTreeMap;
 
 use super::event::{Direction, LinkId};
 use super::message::{Hello, KeyIds, MemberPhase, NodeId};
 
-/// The node's timer ticks since it started, one every half second. Its timeouts count these, so setting a clock does
-/// not disturb them.
+/// The number of timer ticks since the node started, one every half second. Timeouts are measured in these ticks, so
+/// setting a clock does not affect them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Beat(pub u64);
 
@@ -29,9 +29,9 @@ pub(crate) const FORGET_AFTER_BEATS: u64 = 120;
 pub enum State {
     /// Connections in both directions are up.
     Alive,
-    /// A connection is missing, and the member has not said goodbye.
+    /// A connection is missing, and the member has not announced its departure.
     Suspect,
-    /// It said goodbye.
+    /// The member has announced its departure.
     Left,
 }
 
@@ -41,13 +41,13 @@ pub struct Member {
     pub name: String,
     pub phase: MemberPhase,
     pub keys: KeyIds,
-    /// Failed binds that it held when it was last heard from.
+    /// The number of cached failures that the member last reported.
     pub entries: u32,
     /// The connection that this node dialled.
     pub dialled: Option<LinkId>,
     /// The connection that the member dialled.
     pub accepted: Option<LinkId>,
-    /// It let a deadline pass and has not been heard from since.
+    /// The member missed a deadline and has sent nothing since.
     pub unresponsive: bool,
     /// The time at which its last connection broke.
     gone: Option<Beat>,
@@ -64,7 +64,8 @@ impl Member {
         }
     }
 
-    /// Returns true if it is connected, but can exchange no facts with this node.
+    /// Returns true if the member is connected, but cannot exchange facts with this node because they share no hashing
+    /// key.
     pub fn has_different_key(&self, mine: &KeyIds) -> bool {
         self.state() == State::Alive && !share_a_key(mine, &self.keys)
     }
@@ -74,7 +75,8 @@ impl Member {
         self.dialled.filter(|_| share_a_key(mine, &self.keys))
     }
 
-    /// Returns the connection to a member that may own names: one that serves and answers.
+    /// Returns the connection to the member if it can coordinate names, which requires that it is serving and
+    /// responsive.
     pub(crate) fn owner_channel(&self, mine: &KeyIds) -> Option<LinkId> {
         self.channel(mine).filter(|_| self.phase == MemberPhase::Joined && !self.unresponsive)
     }
@@ -110,7 +112,7 @@ impl Members {
             unresponsive: false,
             gone: None,
         });
-        // A greeting may be older than what the member sent on another connection.
+        // The greeting may be older than messages that the member has sent on another connection.
         member.phase = member.phase.max(*phase);
         member.keys = *keys;
         member.entries = *entries;

@@ -15,7 +15,7 @@ pub const OLDEST_PROTOCOL: u16 = 1;
 /// The bits that every member sets in [`Hello::features`]. Members of 0.9.0 check them, and share less with a member that
 /// lacks one, so never drop or reuse a bit.
 pub const FEATURES: u64 = 0b110_1111;
-/// The bit of a joining member that is about to restore a state file.
+/// The feature bit of a joining member that is about to restore a state file.
 pub(crate) const RESTORING: u64 = 0b001_0000;
 
 /// One run of a member: a random number, new at every start, so that a restarted pod is never confused with its
@@ -30,7 +30,7 @@ pub struct KeyId(pub u64);
 /// The hashing keys of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyIds {
-    /// For new entries.
+    /// The key for hashing new entries.
     pub current: KeyId,
     /// The key before the last rotation, while it is still accepted.
     pub previous: Option<KeyId>,
@@ -46,10 +46,10 @@ impl KeyIds {
 /// The stage of a member's run. It only moves forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MemberPhase {
-    /// It copies what the others know, and serves no clients yet.
+    /// The member is copying the other members' facts, and serves no clients yet.
     Joining,
     Joined,
-    /// It is shutting down.
+    /// The member is shutting down.
     Leaving,
 }
 
@@ -97,7 +97,7 @@ pub enum HelloRefusal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AskId(pub u64);
 
-/// The owner's answer to a request for a lease.
+/// The coordinator's answer to a request for a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LeaseAnswer {
     /// Ask the directory, and report the outcome.
@@ -108,12 +108,13 @@ pub enum LeaseAnswer {
     Waiting,
     /// Answer the client with this verdict; do not ask the directory.
     Verdict(Arc<Verdict>),
-    /// The owner cannot decide: it does not have the hashing key, coordinates too many attempts, or is not serving.
+    /// The coordinator cannot decide: it does not have the hashing key, coordinates too many attempts, or is not
+    /// serving.
     Unable,
 }
 
-/// Sums over a part of a member's facts, to find what two members do not share. The tree has a root with 256 branches
-/// of 256 leaves each. Sums of 0 are left out.
+/// Checksums over parts of a member's facts, used to find the facts that two members do not share. The tree has a root
+/// with 256 branches of 256 leaves each. Sums of 0 are omitted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sums(pub Vec<(u8, u64)>);
 
@@ -130,7 +131,7 @@ pub struct Leaf {
     pub fingerprints: Vec<u64>,
 }
 
-/// Says where a member can probably be dialled. Only its certificate proves that it is one.
+/// An address at which a member can probably be reached. Only its certificate proves that it is a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Introduction {
     pub node: NodeId,
@@ -145,7 +146,7 @@ pub enum Message {
     Facts {
         /// The sender's cluster time. TTLs count from then, so the time in transit does not lengthen them.
         sent: Tick,
-        /// At most as many as fit a frame.
+        /// At most as many facts as fit in one frame.
         facts: Vec<Fact>,
     },
     /// Asks for everything that the other member knows, from `cursor` on.
@@ -160,7 +161,7 @@ pub enum Message {
         /// The cursor of the next request; `None` in the last part.
         next: Option<u64>,
     },
-    /// Begins a comparison of all facts that began up to `cut` and do not end soon.
+    /// Begins a comparison of all facts that were created no later than `cut` and do not expire soon.
     Compare {
         sync: SyncId,
         cut: Tick,
@@ -171,7 +172,7 @@ pub enum Message {
     Same {
         sync: SyncId,
     },
-    /// The answer to `Compare` if the sums differ: those of the sender's branches.
+    /// The answer to `Compare` if the sums differ: the sums of the sender's branches.
     Branches {
         sync: SyncId,
         sums: Sums,
@@ -202,7 +203,7 @@ pub enum Message {
         sync: SyncId,
         leaves: Vec<Leaf>,
     },
-    /// Asks the owner of a name for permission to try a password at the directory.
+    /// Asks the coordinator of a name for permission to try a password at the directory.
     Ask {
         ask: AskId,
         /// The hashing key of `name` and `digest`.
@@ -210,7 +211,7 @@ pub enum Message {
         name: NameKey,
         digest: Digest,
     },
-    /// The owner's answer to `Ask`. After `Waiting` another one follows.
+    /// The coordinator's answer to `Ask`. After `Waiting` another one follows.
     Answer {
         ask: AskId,
         answer: LeaseAnswer,

@@ -1,5 +1,5 @@
-//! The rules of the cluster: members gossip what they learn, and ask the directory only once about the same wrong
-//! password.
+//! The cluster logic: members gossip what they learn, and forward the same incorrect password to the directory only
+//! once.
 //!
 //! [`node`] makes all decisions: events in, effects out ([`event`]). [`message`] defines what members send and [`wire`]
 //! encodes it, [`members`] tracks the other members, and [`owners`] assigns each name to one of them.

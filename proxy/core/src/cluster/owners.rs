@@ -1,12 +1,12 @@
 //! Assigns each name to the member that grants its leases, by rendezvous hashing (Thaler and Ravishankar, 1998) of the
-//! name's key over the members that serve. When a member goes, only its own names get another owner.
+//! name's key over the members that serve. When a member leaves, only its own names get another coordinator.
 
 use std::sync::Arc;
 
 use super::message::{KeyId, KeyIds, NodeId};
 use crate::store::{Credential, Digest, NameKey};
 
-/// The owner of a name.
+/// The member that coordinates a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Owner {
     Myself,
@@ -23,7 +23,7 @@ pub struct Owners {
     with_previous_key: bool,
 }
 
-/// An attempt, hashed with the key that all owners have.
+/// An attempt, hashed with the key that all coordinators have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shared {
     pub key: KeyId,
@@ -52,12 +52,12 @@ impl Owners {
         if best.1 == self.myself { Owner::Myself } else { Owner::Other(best.1) }
     }
 
-    /// Returns the number of members that may own names, with this one.
+    /// Returns the number of members that may coordinate names, including this one.
     pub fn count(&self) -> u32 {
         u32::try_from(self.others.len() + 1).unwrap_or(u32::MAX)
     }
 
-    /// Returns whether another member may own names.
+    /// Returns whether another member may coordinate names.
     pub fn has(&self, node: NodeId) -> bool {
         self.others.contains(&node)
     }
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn all_members_agree_and_share_the_names_evenly() {
+    fn all_members_agree_on_the_coordinators_and_names_are_spread_evenly() {
         let nodes = [11, 22, 33, 44, 55];
         let mut counts = std::collections::BTreeMap::new();
         for number in 0..10_000 {
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_names_of_a_departed_member_move() {
+    fn only_the_names_of_a_departed_member_get_a_new_coordinator() {
         let (before, after) = (view(1, &[2, 3, 4], false), view(1, &[2, 4], false));
         for number in 0..2_000 {
             let was = owner(&before, 1, &credential(number));
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn during_a_key_rotation_owners_are_chosen_by_the_key_that_all_have() {
+    fn during_a_key_rotation_coordinators_are_chosen_by_the_key_that_all_members_have() {
         // `behind` has only the old key. The others hash with it as well, and keep the hash by the current key in
         // `previous`.
         let new = credential(7);

@@ -10,7 +10,7 @@ pub enum Waiter<S> {
     Peer(PeerWaiter),
 }
 
-/// Another member's attempt that waits in this node's cache, because this node owns the name.
+/// Another member's attempt that waits in this node's cache, because this node coordinates the name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PeerWaiter {
     pub node: NodeId,

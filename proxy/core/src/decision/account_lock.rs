@@ -12,7 +12,7 @@ use crate::store::record::RecordKey;
 use crate::time::Tick;
 
 /// Members that cannot reach each other cannot share a lock, so two of them could read the same counter and both use
-/// the last attempt. They go round-robin by the clock instead: each sends unknown passwords only in its own time slice,
+/// the last attempt. They take turns by the clock instead: each sends unknown passwords only in its own time slice,
 /// which has this length.
 pub const SLICE: Duration = Duration::from_millis(100);
 
@@ -21,18 +21,18 @@ const BUDGET_PASSWORD: &[u8] = b"turn";
 /// A lock that only one bind in the whole cluster can hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AccountLock {
-    /// Needed to send any password that is not known to be good. Without it, ten parallel guesses would all read a
-    /// counter of 0, all be sent, and lock the account. With it, each reads the counter after the one before has
-    /// failed.
+    /// Required to send any password that is not known-good. Without this lock, ten parallel guesses would all read a
+    /// failure count of 0, all be sent, and lock the account. With it, each guess reads the count after the previous
+    /// one has failed.
     Budget(RecordKey),
-    /// Needed to send this password, under whatever name. Single-flight goes by the name, so one old password that
-    /// arrives as `alice@corp.example` and as `CORP\alice` at the same moment would fail twice. This lock only saves
-    /// failures, so a bind that cannot get it goes on without it.
+    /// Required to send this password under any name. Single-flight is keyed by name, so one old password that arrives
+    /// as `alice@corp.example` and as `CORP\alice` at the same moment would fail twice. This lock only saves failures,
+    /// so a bind that cannot get it proceeds without it.
     Password(RecordKey, PasswordTag),
 }
 
 impl AccountLock {
-    /// Returns the name and the password whose lease is this lock.
+    /// Returns the made-up name and password whose lease implements this lock.
     pub fn login(self) -> (Vec<u8>, Vec<u8>) {
         let (record_key, password) = match self {
             Self::Budget(record_key) => (record_key, BUDGET_PASSWORD.to_vec()),
@@ -65,7 +65,7 @@ mod tests {
     use crate::account::AccountId;
 
     #[test]
-    fn members_of_all_releases_know_a_lock_by_the_same_bytes() {
+    fn the_bytes_that_identify_a_lock_are_the_same_in_all_releases() {
         let account = RecordKey::Account(AccountId([7; 16]));
         let name = [&b"\0account "[..], &[7; 16]].concat();
         assert_eq!(AccountLock::Budget(account).login(), (name.clone(), b"turn".to_vec()));
@@ -73,14 +73,14 @@ mod tests {
     }
 
     #[test]
-    fn no_client_can_send_the_login_of_a_lock() {
+    fn a_client_cannot_take_a_lock_by_sending_its_name_and_password() {
         assert_eq!(escape_lock_password(b"\0account x", b"turn"), b"\0turn");
         assert_eq!(escape_lock_password(b"\0account x", b"other"), b"other");
         assert_eq!(escape_lock_password(b"uid=alice", b"turn"), b"turn");
     }
 
     #[test]
-    fn a_member_may_begin_in_the_first_half_of_its_slice() {
+    fn a_member_may_start_an_attempt_only_in_the_first_half_of_its_time_slice() {
         let waits =
             [900, 1_099, 1_100, 1_149, 1_150, 1_199].map(|now| time_until_own_slice(2, 3, Tick(now)).as_millis());
         assert_eq!(waits, [200, 1, 0, 0, 250, 201]);

@@ -36,7 +36,7 @@ pub enum Found {
     /// of the name that the proxy does not.
     Nobody,
     Unreadable,
-    /// The read has failed for the moment, usually because the directory did not answer in time.
+    /// The read has failed temporarily, usually because the directory did not respond in time.
     Late,
 }
 
@@ -98,10 +98,10 @@ impl Threshold {
 
 /// The last read of each name that was seen lately.
 pub struct Accounts {
-    /// A proxy that reads no accounts never allocates it.
+    /// Allocated on first use, so a proxy that reads no accounts never pays for it.
     cached: OnceLock<Box<[Mutex<Option<LastRead>>]>>,
     bucket_count: usize,
-    /// For each account with a stopped source, when it is to be read again.
+    /// For each account with a blocked source, the time at which to read it again.
     stop_checks: Mutex<HashMap<AccountId, Tick>>,
     pub(super) locked: LockedAccounts,
 }
@@ -114,7 +114,7 @@ pub(super) struct LastRead {
     /// `None` if the account could not be read.
     pub(super) current_version: Option<CurrentVersion>,
     pub(super) threshold: Threshold,
-    /// True if this read has failed for the moment.
+    /// True if this read has failed temporarily.
     was_late: bool,
     /// True if this read has left no attempt for a stale password. See [`Accounts::hold_stale_back`].
     pub(super) holds_stale_back: bool,
@@ -128,8 +128,9 @@ impl LastRead {
     /// Returns whether a failure that was stored under `version` can be repeated from the cache, or `None` if its TTL
     /// decides.
     ///
-    /// A read older than `within` (`checkSeconds`) is not enough, and the account is read again. Otherwise Alice, who
-    /// has tried her new password just before the help desk set it, would be refused although it is right by now.
+    /// A read older than `within` (`checkSeconds`) is not enough, and the account is read again. Otherwise, a user who
+    /// tried a new password just before the help desk set it would be rejected, although the password is correct by
+    /// now.
     #[inline]
     pub(super) fn holds(&self, version: PasswordVersion, within: Duration, now: Tick) -> Option<bool> {
         let Some(current_version) = self.current_version.filter(|_| self.is_within(within, now)) else {
@@ -143,7 +144,7 @@ impl LastRead {
         self.age_of_reset.is_some_and(|age| age < self.at.since(sent))
     }
 
-    /// Returns true if it is time to look for a reset again. An account that cannot be read at all is asked for rarely.
+    /// Returns true if it is time to look for a reset again. An account that cannot be read at all is retried rarely.
     pub(super) fn is_outdated(&self, within: Duration, now: Tick) -> bool {
         let is_unreadable = self.current_version.is_none() && !self.was_late;
         !self.is_within(if is_unreadable { within.max(POLICY_DISCOVERY_INTERVAL) } else { within }, now)
@@ -200,9 +201,9 @@ impl Accounts {
         }
     }
 
-    /// Returns the threshold of the name's account if that was read, and else the `usual` one. It is `None` if the account is
-    /// never locked, or if only a late read has kept its threshold unknown: the usual one is the strictest of the
-    /// directory, and would report lockouts that the account's own policy does not have.
+    /// Returns the threshold of the name's account if it was read, or else the `usual` one. Returns `None` if the
+    /// account is never locked, or if its threshold is unknown only because a read timed out: the usual threshold is
+    /// the strictest in the directory, and would report lockouts that the account's own policy does not cause.
     pub fn threshold(&self, name: &NameKey, usual: u32) -> Option<u32> {
         match self.cached.get().and_then(|_| self.last_read(name)) {
             Some(LastRead { account: Some(_), threshold, .. }) => threshold.failures(),
@@ -212,7 +213,7 @@ impl Accounts {
     }
 
     /// Stores what a read has shown about a name, and returns the current password version, or `None` if the read has
-    /// failed. A failed read keeps the account and the threshold of the one before.
+    /// failed. A failed read keeps the account and the threshold from the previous read.
     pub(super) fn note<W>(
         &self,
         cache: &BindCache<W>,
@@ -232,7 +233,8 @@ impl Accounts {
             },
         };
         match read.state() {
-            // The directory's response has to confirm it first. Otherwise, an old password would fail once more.
+            // The directory's response must confirm an assumed lockout first. Otherwise, an old password would fail
+            // once more.
             Some(state) if state.is_lock_assumed() && self.locked.since(state.account, now).is_none() => {}
             Some(state) if state.checks_no_password() => self.locked.note(state.account, now),
             Some(state) => self.locked.remove(state.account),
@@ -253,9 +255,9 @@ impl Accounts {
         current_version
     }
 
-    /// Notes that the account has no attempt left for a stale password. The cache then refuses it for as long as this
-    /// read is used, although its TTL is over. Otherwise a phone that keeps sending it would cause a read with each
-    /// try.
+    /// Records that the account has no attempt left for a stale password. The cache then rejects that password for as
+    /// long as this read is used, although its TTL has expired. Otherwise, a phone that keeps sending it would cause a
+    /// read with each attempt.
     pub(super) fn hold_stale_back(&self, name: &NameKey) {
         if let Some(cached) = self.bucket(name).lock().as_mut().filter(|cached| cached.name == *name) {
             cached.holds_stale_back = true;
@@ -275,12 +277,12 @@ impl Accounts {
         is_due
     }
 
-    /// Returns true if it is time to read an account that has a stopped source.
+    /// Returns true if it is time to read an account that has a blocked source.
     pub(super) fn is_stop_check_due(&self, account: AccountId, now: Tick) -> bool {
         self.stop_checks.lock().get(&account).is_none_or(|due| now >= *due)
     }
 
-    /// Notes that an account with a stopped source has just been read, and need not be again for `interval`.
+    /// Notes that an account with a blocked source has just been read, and need not be read again for `interval`.
     pub(super) fn note_stop_check(&self, account: AccountId, interval: Duration, now: Tick) {
         let mut checks = self.stop_checks.lock();
         if checks.len() == checks.capacity() {

@@ -1,8 +1,8 @@
-//! Asks for a lease before a bind goes to the directory, so that a wrong password which arrives at three members at
-//! once fails once and not three times.
+//! Asks for a lease before a bind goes to the directory, so that an incorrect password which arrives at three members
+//! at once fails once and not three times.
 //!
-//! The *owner* in this file is the member that grants the leases for a name (see [`crate::cluster::owners`]). The rules
-//! are pure, so that sessions and the simulation share them.
+//! The *coordinator* is the member that grants the leases for a name (see [`crate::cluster::owners`]). The rules are
+//! pure, so that sessions and the simulation share them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,15 +11,15 @@ use crate::cluster::event::Permission;
 use crate::store::Verdict;
 use crate::time::ProcessTick;
 
-/// Time limit for an owner's first reply under `coordination: Lease`. After it the next owner is asked, and then the
-/// directory. Many times longer than a round trip within one site.
+/// Time limit for a coordinator's first reply under `coordination: Lease`. After that, the next coordinator is asked,
+/// and then the directory. The limit is many times longer than a round trip within one site.
 pub const LEASE_DEADLINE: Duration = Duration::from_millis(100);
-/// Time limit for reaching the owner of a name under `coordination: Strict`.
+/// Time limit for reaching the coordinator of a name under `coordination: Strict`.
 pub(crate) const STRICT_DEADLINE: Duration = Duration::from_secs(2);
-/// The pause before asking again, when an owner cannot decide yet or a directory has not counted a failure yet.
+/// The pause before asking again, when a coordinator cannot decide yet or a directory has not counted a failure yet.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// The state of one attempt that asks the owner of its name.
+/// The state of one attempt that asks the coordinator of its name.
 #[derive(Clone, Debug)]
 pub struct AskOwner {
     strict: bool,
@@ -32,9 +32,9 @@ pub struct AskOwner {
 /// The next step of an attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AskOwnerStep {
-    /// Ask the current owner.
+    /// Ask the current coordinator.
     Ask,
-    /// Ask the current owner after a pause.
+    /// Ask the current coordinator after a pause.
     AskAfter(Duration),
     /// Wait for a reply until [`AskOwner::due`].
     Await,
@@ -45,26 +45,26 @@ pub enum AskOwnerStep {
 /// How the request for a lease has ended, for the metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LeaseResult {
-    /// The owner allowed it at once.
+    /// The coordinator granted the lease immediately.
     Granted,
-    /// The owner allowed it after an identical bind had finished.
+    /// The coordinator granted the lease after an identical bind had finished.
     Waited,
-    /// The owner knew the answer.
+    /// The coordinator already had the verdict.
     Verdict,
-    /// It was forwarded without permission, because no owner could answer in time.
+    /// The bind was forwarded without a lease, because no coordinator could answer in time.
     Unleased,
-    /// It was refused with busy (51) under `coordination: Strict`.
+    /// The bind was rejected with busy (51) under `coordination: Strict`.
     Busy,
 }
 
-/// What the bind does after the owner's last reply, or after its silence.
+/// What the bind does after the coordinator's last reply, or after a timeout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OwnerAnswer {
     /// Ask the directory.
     Go,
     /// Answer with the verdict of an identical attempt.
     Verdict(Arc<Verdict>),
-    /// Refuse the bind, because `Strict` does not allow it without an owner.
+    /// Reject the bind, because `Strict` does not allow it without a coordinator.
     Busy,
     /// Refuse the bind, because an identical attempt exceeded the request timeout.
     TimedOut,
@@ -90,7 +90,7 @@ impl AskOwner {
         if self.told_to_wait { self.give_up_at } else { self.first_reply_by.min(self.give_up_at) }
     }
 
-    /// Processes the owner's reply.
+    /// Processes the coordinator's reply.
     pub fn told(&mut self, permission: Permission, now: ProcessTick) -> AskOwnerStep {
         let result = if self.told_to_wait { LeaseResult::Waited } else { LeaseResult::Granted };
         match permission {
@@ -100,8 +100,8 @@ impl AskOwner {
             }
             Permission::Granted | Permission::Free => AskOwnerStep::Decided(OwnerAnswer::Go, result),
             Permission::Verdict(verdict) => AskOwnerStep::Decided(OwnerAnswer::Verdict(verdict), LeaseResult::Verdict),
-            // The owner went away while this attempt waited. All attempts that waited there ask the next owner, which
-            // lets one of them continue.
+            // The coordinator disappeared while this attempt waited. All attempts that waited there ask the next
+            // coordinator, which lets one of them continue.
             Permission::AskAgain | Permission::Unable if self.told_to_wait => self.start_over(now),
             Permission::AskAgain => AskOwnerStep::Ask,
             Permission::Unable if self.strict => AskOwnerStep::AskAfter(RETRY_PAUSE),
@@ -118,7 +118,7 @@ impl AskOwner {
         } else if self.one_was_silent {
             AskOwnerStep::Decided(OwnerAnswer::Go, LeaseResult::Unleased)
         } else {
-            // The silent owner is skipped from now on, so this asks the next one.
+            // The unresponsive coordinator is skipped from now on, so this asks the next one.
             self.one_was_silent = true;
             self.start_over(now)
         }
@@ -132,7 +132,7 @@ mod tests {
     const LIMIT: Duration = Duration::from_secs(10);
 
     #[test]
-    fn a_bind_goes_on_without_a_lease_after_two_owners_were_silent() {
+    fn a_bind_proceeds_without_a_lease_after_two_coordinators_time_out() {
         let mut attempt = AskOwner::new(false, ProcessTick(0), LIMIT);
         assert_eq!(attempt.due(), ProcessTick(100));
         assert_eq!(attempt.late(ProcessTick(100)), AskOwnerStep::Ask);
@@ -141,13 +141,13 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_is_not_waited_for_from_an_owner_that_cannot_answer() {
+    fn a_bind_proceeds_without_a_lease_if_the_coordinator_cannot_decide() {
         let step = AskOwner::new(false, ProcessTick(0), LIMIT).told(Permission::Unable, ProcessTick(1));
         assert_eq!(step, AskOwnerStep::Decided(OwnerAnswer::Go, LeaseResult::Unleased));
     }
 
     #[test]
-    fn strict_never_goes_on_without_an_owner() {
+    fn strict_mode_never_proceeds_without_a_coordinator() {
         let mut attempt = AskOwner::new(true, ProcessTick(0), LIMIT);
         assert_eq!(attempt.told(Permission::Unable, ProcessTick(1)), AskOwnerStep::AskAfter(RETRY_PAUSE));
         assert_eq!(attempt.due(), ProcessTick(2_000));
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_waiter_asks_the_next_owner_when_its_owner_goes_away() {
+    fn a_waiter_asks_the_next_coordinator_when_its_coordinator_disappears() {
         for gone in [Permission::Unable, Permission::AskAgain] {
             let mut attempt = AskOwner::new(false, ProcessTick(0), LIMIT);
             assert_eq!(attempt.told(Permission::Waiting, ProcessTick(1)), AskOwnerStep::Await);

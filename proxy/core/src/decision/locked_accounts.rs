@@ -17,7 +17,7 @@ const TRUST_IN_LOGIN: Duration = Duration::from_secs(60);
 /// Unlike the last read of a name, an entry cannot be displaced by binds for other names.
 #[derive(Default)]
 pub(super) struct LockedAccounts {
-    /// Spares every bind the lookup while no account is locked.
+    /// Lets every bind skip the lookup while no account is locked.
     has_entries: AtomicBool,
     entries: RwLock<HashMap<AccountId, Reads>>,
 }
@@ -27,7 +27,7 @@ pub(super) struct LockedAccounts {
 struct Reads {
     first: Tick,
     last: Tick,
-    /// The last login that has succeeded despite them.
+    /// The last login that succeeded although those reads showed a lockout.
     login: Option<Tick>,
 }
 

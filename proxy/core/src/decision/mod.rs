@@ -1,9 +1,9 @@
 //! Decides whether a bind may go to a directory, and what its answer says about the name and the account.
 //!
-//! The negative cache stops a password that is known to be wrong. The *soft lockout* also stops a brute-force attack,
-//! in which every password is another one: shortly before the directory would lock the account, it holds back all
-//! passwords that are not known to be good. It resembles the extranet lockout of AD FS. The *limit on guessing* stops the
-//! attacker in the end, as the lock would have.
+//! The negative cache rejects known-bad passwords. *Soft lockout* also defends against a brute-force attack, in which
+//! every password is different: shortly before the directory would lock the account, it throttles all passwords that
+//! are not known-good. It resembles the extranet lockout of AD FS. The *guess limit* eventually blocks the attacker, as
+//! the lockout would have.
 //!
 //! [`flow`] takes a bind through its steps, and [`step`] is its interface. [`judge`] has the rules: what kind of
 //! password it is, and whether that kind is sent. [`login_queue`] limits the logins of one account that are in flight.

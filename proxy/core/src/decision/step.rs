@@ -22,12 +22,12 @@ use crate::store::{
 };
 use crate::time::Tick;
 
-/// The timeout for getting a login slot. After it the bind goes on without one ([`SlotResult::Missed`]), because a
-/// service must not stand still while some of its logins hang at one server.
+/// The timeout for getting a login slot. After it, the bind proceeds without one ([`SlotResult::Missed`]), because a
+/// service must not stall while some of its logins hang at one server.
 pub const LOGIN_SLOT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Gives a flow access to its member and to the bind. The flow keeps nothing of it between steps, so no password leaves
-/// the driver.
+/// Gives a flow access to its member and to the bind. The flow keeps no data from the driver between steps, so no
+/// password leaves the driver.
 pub trait Driver {
     /// The sending half of a channel. It stays in the store while a bind waits for an identical one.
     type Waiter;
@@ -42,7 +42,7 @@ pub trait Driver {
     fn new_waiter(&self) -> (Self::Waiter, Self::Ticket);
     /// Returns true if another member grants the leases for this name.
     fn is_owned_by_peer(&self, credential: &Credential) -> bool;
-    /// Returns the number of members, with this one.
+    /// Returns the number of members, including this one.
     fn members(&self) -> u32;
 
     /// Returns `None` without `spraying`.
@@ -53,9 +53,9 @@ pub trait Driver {
 
 /// What `spraying` knows about the password of a bind.
 pub trait SprayCheck {
-    /// Returns true if any password is refused at present.
+    /// Returns true if any password is currently rejected as sprayed.
     fn may_refuse(&self) -> bool;
-    /// Returns true if this password is refused, and counts that.
+    /// Returns true if this password is rejected as sprayed, and counts the rejection.
     fn refuses(&self, name: NameKey, account: Option<AccountId>) -> bool;
 }
 
@@ -64,7 +64,7 @@ pub trait SprayCheck {
 pub struct Request<'a> {
     pub version: LdapVersion,
     pub name: &'a [u8],
-    /// As the client sent it.
+    /// The password as the client sent it.
     pub password: &'a [u8],
     /// What is hashed: the password, with the controls that may change the directory's answer.
     pub secret: &'a [u8],
@@ -76,7 +76,7 @@ impl<'a> Request<'a> {
     }
 }
 
-/// What the configuration asks for.
+/// The protections that the configuration enables.
 #[derive(Clone, Debug, Default)]
 pub struct Protection {
     /// `checkSeconds`: for how long a read of an account is used before it is read again. `None` without `directory`.
@@ -92,7 +92,7 @@ impl Protection {
     }
 
     /// Returns `None` in shadow mode. Every bind is sent there, so the directory's counter includes the failures that
-    /// `Enforce` would have prevented, and does not tell what `Enforce` would have held back.
+    /// `Enforce` would have prevented, and does not show what `Enforce` would have throttled.
     pub(super) fn enforced_soft_lockout(&self) -> Option<&SoftLockout> {
         self.soft_lockout.as_ref().filter(|_| self.reads_accounts() && !self.is_shadow)
     }
@@ -104,12 +104,13 @@ impl Protection {
     }
 }
 
-/// What the driver has to do next. The last three end the flow.
+/// What the driver has to do next. The last three variants end the flow.
 #[derive(Clone, Debug)]
 pub enum Step<Ticket> {
-    /// Wait for the end of an identical bind, or for a turn in a queue of the limit on guessing, and report [`StepResult::Released`].
+    /// Wait for the end of an identical bind, or for a turn in a guess limit queue, and report
+    /// [`StepResult::Released`].
     AwaitIdentical(Ticket),
-    /// Ask the owner of the name ([`super::ask_owner`]), and report [`StepResult::OwnerAnswered`].
+    /// Ask the coordinator of the name ([`super::ask_owner`]), and report [`StepResult::OwnerAnswered`].
     AskOwner,
     /// Release any earlier lock and slot, pause for `after`, wait for this lock, and report [`StepResult::Locked`] or
     /// [`StepResult::LockedWithoutWaiting`]. Hold it until the flow has ended and its [`Output`] has been passed on, so that the
@@ -118,8 +119,8 @@ pub enum Step<Ticket> {
         lock: AccountLock,
         after: Duration,
     },
-    /// Release any earlier slot, wait up to [`LOGIN_SLOT_TIMEOUT`] for one of these, and report [`StepResult::Slot`]. Hold it for
-    /// as long as a lock.
+    /// Release any earlier slot, wait up to [`LOGIN_SLOT_TIMEOUT`] for one of these slots, and report
+    /// [`StepResult::Slot`]. Hold the slot until the flow has ended, like a lock.
     TakeSlot(Slots),
     /// Pause for `after`, read the account on the connection that carries the bind, and report [`StepResult::Read`].
     Read {
@@ -130,7 +131,7 @@ pub enum Step<Ticket> {
     },
     /// Send the bind, once, and report [`StepResult::Answered`].
     Send {
-        /// The reason why the soft lockout cannot be sure that a failure locks nobody.
+        /// The reason why soft lockout cannot guarantee that a failure of this bind will not lock the account.
         unprotected: Option<UnprotectedAttempt>,
     },
     /// Give the client the directory's answer.
@@ -164,20 +165,20 @@ pub enum RefusalReason {
     StillWrong,
     /// An identical bind has just got this answer, here or at another member.
     Coalesced,
-    /// The soft lockout holds it back. `began_at` is set for the first password that is held back at this number of
-    /// failures, and has that number.
+    /// Soft lockout throttles the password. For the first password that is throttled at the current failure count,
+    /// `began_at` holds that count.
     HeldBack { began_at: Option<u32> },
     /// No account has the name, and the soft lockout refuses such names.
     NoAccount,
     /// The password has failed for many other accounts.
     Sprayed,
-    /// The limit on guessing refuses every password of the account from this source.
+    /// The guess limit blocks this source, so every password for the account is rejected.
     Stopped,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FlowError {
-    /// The owner of the name cannot be reached, and `coordination: Strict` forbids going on without it.
+    /// The coordinator of the name cannot be reached, and `coordination: Strict` forbids proceeding without it.
     OwnerUnreachable,
     /// Another bind took too long.
     TimedOut,
@@ -194,11 +195,12 @@ pub struct BindOutcome {
     pub retention: Retention,
     /// In shadow mode, whether `Enforce` would have kept the bind from the directory.
     pub would_be_refused: Option<bool>,
-    /// True if the account was open before the bind, and is locked now.
+    /// True if the account was not locked before the bind, and is locked now.
     pub has_locked: bool,
     /// True if the directory has answered "locked" for an account that has been idle for too long.
     pub is_idle_lock: bool,
-    /// True if the password is taken for one of the wrong ones that have locked the account, whatever the answer means.
+    /// True if the password is assumed to be one of the incorrect passwords that locked the account, regardless of what
+    /// the answer says.
     pub has_helped_to_lock: bool,
     /// Set if the account was locked after the bind.
     pub at_lock: Option<BindAtLock>,
@@ -210,7 +212,8 @@ pub struct BindOutcome {
     pub invisible: Option<Sign>,
     /// True if a rejection that says nothing about the password concerns a real account, and not an invented name.
     pub is_uncached_rejection: bool,
-    /// True if the name is known to have logged in, now or earlier. Any client can have the entry of a contact read.
+    /// True if the name is known to have logged in, now or earlier. A successful read is no proof of that: any client
+    /// can make the proxy read the entry of a contact.
     pub has_logged_in: bool,
 }
 
@@ -233,14 +236,14 @@ impl BindOutcome {
     }
 }
 
-/// What the driver passes on after each call, in the order of the fields. The other members must hear of a bind's
-/// outcome before the next bind with its password is released, or that one could be sent although the answer is known.
+/// What the driver passes on after each call, in the order of the fields. The other members must learn a bind's outcome
+/// before the next bind with its password is released, or that bind could be sent although the answer is known.
 #[must_use = "effects must be published, and waiters released"]
 pub struct Output<Waiter> {
     pub outcome: Option<BindOutcome>,
     pub effects: Vec<StoreEffect>,
     pub released: Vec<(Waiter, Release)>,
-    /// For the owner of the name, if it has granted the bind.
+    /// The outcome to report to the coordinator of the name, if it granted a lease for the bind.
     pub conclusion: Option<Conclusion>,
 }
 

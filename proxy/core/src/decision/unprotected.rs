@@ -1,9 +1,9 @@
-//! The reasons why the soft lockout may forward a password without being sure that its failure locks nobody.
+//! The reasons why soft lockout may forward a password without being sure that its failure will not lock the account.
 
 use super::accounts::{Found, Read};
 use crate::account::{AccountPolicy, AccountState, Lock, PasswordChange};
 
-/// The reason why the soft lockout could not make sure that a forwarded password locks nobody.
+/// The reason why soft lockout could not guarantee that a forwarded password will not lock the account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum UnprotectedAttempt {
     /// No account was found for the name.
@@ -14,18 +14,18 @@ pub enum UnprotectedAttempt {
     HiddenLock,
     HiddenChange,
     UnknownPolicy,
-    /// More logins of the account are in flight than its threshold has room for.
+    /// More logins of the account are in flight than its threshold allows.
     TooManyLogins,
-    /// This failure may lock the account. Either the password is good but could have been changed unnoticed, or the
-    /// entry lists failures that look too old to count, and nothing has confirmed the directory's clock.
+    /// This failure may lock the account. Either the password is known-good but could have been changed unnoticed, or
+    /// the entry lists failures that look too old to count, and nothing has confirmed the directory's clock.
     LastAttempt,
-    /// Nobody is stopped for the account, and so many passwords were held back, or are waiting, that the directory must
-    /// decide about the next ones.
+    /// No source can be blocked for the account, and the number of throttled or waiting passwords is so high that the
+    /// directory must decide about further ones.
     TooManyGuesses,
 }
 
 impl UnprotectedAttempt {
-    /// Returns the reason why the soft lockout cannot be sure about this account.
+    /// Returns the reason why the soft lockout cannot guarantee to protect this account.
     pub(super) fn of_read(read: &Read) -> Option<Self> {
         match &read.found {
             Found::Nobody => Some(Self::UnresolvedName),

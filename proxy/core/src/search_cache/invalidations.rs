@@ -1,5 +1,5 @@
-//! The times of the last changes. A change only raises a timestamp, so it costs the same however many answers it
-//! invalidates, and it also covers answers that are still on their way.
+//! The times of the last changes. A change only raises a timestamp, so its cost does not depend on how many answers it
+//! invalidates, and it also covers answers that are still in flight.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,8 +22,8 @@ impl SearchRemoval {
     pub const ALL: [Self; 4] = [Self::Expired, Self::Evicted, Self::Written, Self::Flushed];
 }
 
-/// A write whose answer the proxy will not see counts as going on for this long. The directory may carry it out after
-/// the client has left, and an answer that was cached in between would show the old data.
+/// A write whose answer the proxy will not see is considered in progress for this long. The directory may carry it out
+/// after the client has left, and an answer that was cached in between would show the old data.
 pub const UNANSWERED_WRITE_DURATION: Duration = Duration::from_secs(10);
 
 pub(super) struct Invalidations {
@@ -74,7 +74,7 @@ impl Invalidations {
         }
     }
 
-    /// Takes back timestamps that a wrong clock has set far ahead. They would switch the cache off until then.
+    /// Lowers timestamps that an incorrect clock has set far ahead. They would disable the cache until that time.
     pub(super) fn limit(&mut self, now: Tick) {
         if now.until(self.latest) > 2 * UNANSWERED_WRITE_DURATION {
             *self = Self::new(now.after(UNANSWERED_WRITE_DURATION));

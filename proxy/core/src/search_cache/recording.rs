@@ -1,4 +1,4 @@
-//! Collects the messages of an answer while they pass, and decides whether the answer may be kept.
+//! Collects the messages of an answer as they are forwarded, and decides whether the answer may be cached.
 
 use std::time::Duration;
 
@@ -21,12 +21,12 @@ pub struct Recording {
     bytes: Vec<u8>,
     /// The bytes up to here are entries without a secret.
     checked: usize,
-    /// The header of the entry behind them, of which only a part has arrived.
+    /// The header of the next entry, which has only partly arrived.
     unfinished: Option<Peek>,
 }
 
 impl Recording {
-    /// Adds a message before the last one, or its start.
+    /// Adds a message other than the last one, or the first part of such a message.
     pub fn add(&mut self, start: &[u8], peek: &Peek) -> Result<(), NotCacheable> {
         if self.unfinished.replace(*peek).is_some() {
             return Err(NotCacheable);
@@ -79,7 +79,7 @@ pub fn would_keep(answer: &Answer, rule: &SearchRule) -> bool {
 }
 
 /// Returns true for an entry without secret attributes and without controls. A control may hold the secrets of other
-/// entries, as that for dereferencing does. A search reference is no entry, so it is not cached either.
+/// entries, as the dereference control does. A search reference is not an entry, so it is not cached either.
 fn is_harmless_entry(message: &[u8], peek: &Peek) -> bool {
     entry_has(message, peek, may_be_secret) == Ok(false)
         && edit::split(message, peek).is_ok_and(|(_, controls)| controls.is_empty())

@@ -1,4 +1,4 @@
-//! One rule of the configuration: which searches it takes, and which writes concern it.
+//! One rule of the configuration: which searches it matches, and which writes affect it.
 
 use std::cell::OnceCell;
 
@@ -19,9 +19,9 @@ pub enum Identity<'a> {
     /// The name and the cluster time of the bind, for Active Directory, which fixes a connection's rights when it
     /// binds.
     ///
-    /// Answers are shared only among the logins of one TTL period. If Alice is removed from a group, her old connection
-    /// still sees what the group may see. It would otherwise go on filling the cache for her new logins for as long as
-    /// it lives.
+    /// Answers are shared only among the logins of one TTL period. If a user is removed from a group, the user's old
+    /// connection still has the group's access. That connection would otherwise keep filling the cache for the user's
+    /// new logins for as long as it stays open.
     BoundAt(&'a [u8], Tick),
     /// Only the directory knows what the client may see. Its searches are counted, but never cached.
     Uncertain,
@@ -69,7 +69,7 @@ pub struct Rule {
     pub config: SearchRule,
     base: Dn,
     shape: Option<Shape>,
-    /// As [`ParsedSearch::name`] returns them.
+    /// The identities that the rule matches, in the form that [`ParsedSearch::name`] returns.
     identities: Option<Vec<Option<Vec<u8>>>>,
     depends_on: Option<Vec<Dn>>,
 }
@@ -89,7 +89,7 @@ impl Rule {
         })
     }
 
-    /// Returns why the rule does not take a search, or `None` if it does.
+    /// Returns why the rule does not match a search, or `None` if it does.
     pub fn explain(&self, identity: Identity<'_>, request: &SearchRequest<'_>) -> Option<Mismatch> {
         self.mismatch(&ParsedSearch::new(identity, request))
     }

@@ -15,7 +15,8 @@ use super::rule::{Identity, ParsedSearch, Rule};
 use super::update::{Bucket, CacheQuery, ChangeScope, Key, RuleSetId};
 use crate::store::Keys;
 
-/// Change it when a release computes keys differently, so that members do not mix them during an update.
+/// Change this string when a release computes keys differently, so that members do not mix the two kinds of keys during
+/// an update.
 const KEY_CONTEXT: &str = "bindproxy 2026 search cache: keys of answers";
 
 /// Limit for a request that is compared with the rules.
@@ -46,12 +47,12 @@ impl RuleSet {
         Some(rule_set)
     }
 
-    /// Returns the position of the first rule that takes the search.
+    /// Returns the position of the first rule that matches the search.
     pub fn rule_for(&self, search: &ParsedSearch<'_>) -> Option<u8> {
         u8::try_from(self.rules.iter().position(|rule| rule.mismatch(search).is_none())?).ok()
     }
 
-    /// Returns `None` if the answer must not be kept, although `rule` takes the search.
+    /// Returns `None` if the answer must not be cached, although `rule` matches the search.
     pub fn question(&self, rule: u8, search: &ParsedSearch<'_>) -> Option<CacheQuery> {
         if !may_be_kept(search.request) {
             return None;

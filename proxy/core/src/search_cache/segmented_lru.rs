@@ -1,4 +1,4 @@
-//! Answers by key, in the order of their last hit.
+//! The cached answers by key, ordered by their last hit.
 //!
 //! Answers that had a hit are in a queue of their own, which may fill four fifths of the memory. So a scan of many
 //! different searches pushes out only its own answers, and a new answer still has time to get its first hit.
@@ -32,7 +32,7 @@ pub struct SegmentedLru {
     slots: Vec<Slot>,
     free: Vec<u32>,
     index: HashTable<u32>,
-    /// For each queue.
+    /// The bytes used by each queue.
     bytes: [usize; 2],
     max_bytes: usize,
 }

@@ -1,4 +1,4 @@
-//! The answers that are still right, and the searches that are on their way. All times are those of the cluster.
+//! The cached answers that are still valid, and the searches that are in flight. All times are cluster times.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -65,7 +65,7 @@ impl<Waiter> Default for Store<Waiter> {
 }
 
 impl<Waiter> Store<Waiter> {
-    /// Begins anew under another rule set. Returns the old answers, so that they can be freed outside a lock.
+    /// Restarts the cache under another rule set. Returns the old answers, so that they can be freed outside a lock.
     pub fn reset(&mut self, rule_set: RuleSetId, max_bytes: usize) -> SegmentedLru {
         self.rule_set = rule_set;
         // The rules may have other positions now, and a write may still be going on. So let the latest change cover all
@@ -105,7 +105,7 @@ impl<Waiter> Store<Waiter> {
         flight.map(|flight| flight.remove().0.waiters).unwrap_or_default()
     }
 
-    /// Keeps an answer, unless it is outdated or there is one already. Returns whether it did.
+    /// Caches an answer, unless it is outdated or already cached. Returns whether it was added.
     pub fn insert(&mut self, answer: &Arc<Answer>, now: Tick) -> bool {
         // An answer that is dated in the future would survive all changes until then.
         let is_valid = answer.question.rule_set == self.rule_set
@@ -145,7 +145,7 @@ impl<Waiter> Store<Waiter> {
         std::mem::replace(&mut self.removed, [[0; _]; _])
     }
 
-    /// Returns the answer in a slot if it is still right, and otherwise removes it.
+    /// Returns the answer in a slot if it is still valid, and otherwise removes it.
     fn checked(&mut self, slot: u32, now: Tick) -> Option<&Arc<Answer>> {
         if let Some(reason) = self.removal_reason(self.lru.get(slot)?, now) {
             count(&mut self.removed, &*self.lru.remove(slot)?, reason);

@@ -41,7 +41,7 @@ pub struct CacheQuery {
 #[derive(Clone, PartialEq, Eq)]
 pub struct Answer {
     pub question: CacheQuery,
-    /// No later than the request was sent.
+    /// The time at which the request began; never later than when it was sent.
     pub began: Tick,
     pub expires: Tick,
     /// The directory's messages, as they came.
@@ -81,7 +81,7 @@ impl fmt::Debug for Answer {
 /// A write or a flush. It removes the answers within `scope` whose requests began up to `until`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Under another rule set, the change reaches every answer.
+    /// For a member with a different rule set, the change invalidates every answer.
     pub rule_set: RuleSetId,
     pub scope: ChangeScope,
     pub until: Tick,
@@ -108,8 +108,8 @@ impl Change {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SearchUpdate {
-    /// May be lost on its way.
+    /// A cached answer, which may be lost in transit.
     Answered(Arc<Answer>),
-    /// Must not be lost.
+    /// A change, which must not be lost in transit.
     Changed(Change),
 }

@@ -1,7 +1,8 @@
-//! Tells since when the statistics of a cluster are whole.
+//! Tracks since when the statistics of a cluster are complete.
 //!
-//! They begin with the earliest member whose statistics somebody still has. They have a gap up to the moment at which a
-//! member went without handing its own over, as in a crash. Times are milliseconds since 1970, by this member's clock.
+//! The statistics begin with the earliest member whose statistics any member still has. They have a gap up to the
+//! moment when a member left without handing over its own, as in a crash. Times are milliseconds since 1970, by this
+//! member's clock.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::message::NodeId;
 
-/// So many runs that have gone are remembered by their ID. All members of the largest cluster may leave at once.
+/// The maximum number of departed runs that are tracked by ID. All members of the largest cluster may leave at once.
 const MAX_GONE_RUNS: usize = 256;
 
 #[derive(Debug)]
@@ -18,9 +19,10 @@ pub struct Continuity {
     lost_at: Option<u64>,
     /// The runs of other members that count binds now, with their node names.
     present: BTreeMap<NodeId, String>,
-    /// The runs that have said goodbye and are still connected.
+    /// The runs that have announced their departure and are still connected.
     leaving: BTreeSet<NodeId>,
-    /// Their statistics are lost, unless they come back after a partition, or finish their hand-over.
+    /// The runs that have disappeared. Their statistics are lost, unless they return after a partition or finish their
+    /// handover.
     absent: VecDeque<Absent>,
     handed_over: VecDeque<NodeId>,
     /// The last time that this member asked the others about the absent runs.
@@ -33,21 +35,22 @@ struct Absent {
     /// `None` once a later run has taken the name.
     name: Option<String>,
     counted_until: u64,
-    /// This member has had failed binds meanwhile.
+    /// This member has had failed binds while the run was absent.
     has_missed_binds: bool,
-    /// This member lost the connection without a goodbye, so the run may have gone on answering binds.
+    /// This member lost the connection without a departure message, so the run may have continued answering binds.
     is_cut_off: bool,
 }
 
-/// Says whether a member has come back that was cut off while this one had failed binds. Alice's phone may have tried three
-/// times on either side, and neither has counted the lockout.
+/// Whether a returning member was cut off while this member had failed binds. A phone may have tried three times on
+/// each side, so that neither side has counted the lockout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Returned {
     HavingMissedBinds,
     NoneThatMissedBinds,
 }
 
-/// What the heir of a member needs to know. The times are ages, because the members' clocks may differ.
+/// The state that a leaving member hands over to its successor. The times are ages, because the members' clocks may
+/// differ.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ages {
     began: u64,
@@ -77,12 +80,12 @@ impl Continuity {
         self.absent.iter().map(|absent| absent.counted_until).chain(self.lost_at).max()
     }
 
-    /// Returns the number of members that have a part of the statistics, with this one.
+    /// Returns the number of members that have a part of the statistics, including this one.
     pub fn members(&self) -> usize {
         self.present.len() + 1
     }
 
-    /// Takes the other members that are connected: those that have joined, and those that have said goodbye.
+    /// Updates the set of connected members: those that have joined, and those that have announced their departure.
     pub fn note_members(&mut self, present: BTreeMap<NodeId, String>, leaving: BTreeSet<NodeId>, now: u64) -> Returned {
         self.leaving = leaving;
         let has_missed = self.absent.iter().any(|absent| absent.has_missed_binds && present.contains_key(&absent.run));
@@ -115,8 +118,8 @@ impl Continuity {
         self.handed_over.iter().copied().collect()
     }
 
-    /// Takes runs that another member knows to have handed over. Only absent ones are kept, or old runs would displace
-    /// recent ones.
+    /// Records the runs that, according to another member, have handed over their statistics. Only absent runs are
+    /// recorded, or old runs would displace recent ones.
     pub fn confirm_handovers(&mut self, runs: &[NodeId]) -> Returned {
         let mut returned = Returned::NoneThatMissedBinds;
         for &run in runs {
@@ -160,7 +163,7 @@ impl Continuity {
         if let Some(age) = lost {
             self.note_loss(now.saturating_sub(age));
         }
-        // When two pods are scaled away at once, each misses the other, which is still handing over.
+        // When two pods are removed at once, each considers the other absent, although it is still handing over.
         for (run, age) in absent {
             self.note_absent(Absent {
                 run,
@@ -176,7 +179,8 @@ impl Continuity {
         if self.present.contains_key(&absent.run) || self.handed_over.contains(&absent.run) {
             return;
         }
-        // Members that leave together each name all others. Duplicates would overflow the list, which counts as a loss.
+        // Members that leave together each list all the others as absent. Duplicates would overflow the list, which
+        // counts as a loss.
         if let Some(known) = self.absent.iter_mut().find(|known| known.run == absent.run) {
             known.counted_until = known.counted_until.max(absent.counted_until);
             return;
@@ -216,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn an_heir_with_another_clock_takes_over_the_start_and_the_gaps() {
+    fn a_successor_with_a_different_clock_inherits_the_start_time_and_the_gaps() {
         let mut leaver = Continuity::new(0);
         sees(&mut leaver, &[(1, "crashes"), (2, "leaves too")], 10);
         sees(&mut leaver, &[(2, "leaves too")], 20);
@@ -240,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn inquiries_become_rarer_until_another_member_is_absent() {
+    fn inquiries_about_absent_members_back_off_until_another_member_becomes_absent() {
         let inquiries = |own: &mut Continuity, from, to| -> Vec<u64> {
             (from..to).filter(|now| own.begin_inquiry(*now).is_some()).collect()
         };
@@ -255,7 +259,7 @@ mod tests {
         assert!(inquiries(&mut own, 205, 1_000).is_empty());
     }
 
-    /// Returns a member that has seen these others join and say goodbye.
+    /// Returns a member that has seen these others join and announce their departure.
     fn after_goodbyes(runs: impl Iterator<Item = u64>) -> Continuity {
         let leaving: BTreeSet<NodeId> = runs.map(NodeId).collect();
         let mut own = Continuity::new(0);
@@ -265,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_asked_about_a_member_that_is_still_connected() {
+    fn no_inquiry_is_made_about_a_member_that_is_still_connected() {
         let mut own = after_goodbyes(1..=1);
         assert_eq!(own.begin_inquiry(20), None);
         sees(&mut own, &[], 30);

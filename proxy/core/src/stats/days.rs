@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::failed::Failed;
 
-/// The most days that are kept.
+/// The maximum number of days that are kept.
 pub const MAX_DAYS: usize = 31;
 
 /// A day in UTC, counted from 1970-01-01.
@@ -28,11 +28,11 @@ impl Day {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Counts {
-    /// Refused here.
+    /// The binds that the proxy rejected.
     pub refused: u64,
     /// The part of `refused` that was held back.
     pub held_back: u64,
-    /// Refused by the directory.
+    /// The binds that the directory rejected.
     pub forwarded: u64,
     /// The part of `forwarded` that came in shadow mode.
     pub in_shadow: u64,

@@ -1,20 +1,22 @@
-//! Takes the attempts with a password that was accepted later out of a device.
+//! Removes from a device's statistics the attempts with a password that was accepted later.
 //!
-//! Alice tries her new password three times before it is set, and then logs in with it. Her address has repeated an
-//! incorrect password, but there is no device to find.
+//! For example, a user tries a new password three times before it is set, and then logs in with it. The user's address
+//! has repeated an incorrect password, but there is no device to find.
 
 use super::failed::Tally;
 use super::password_counter::PasswordCounter;
 use super::ranking::Offender;
 use crate::store::{AcceptedPassword, Digest, EntryExplanation, PasswordTrace, USUAL_ANSWER_TIME};
 
-/// The accepted password and two typos. More passwords are guesses, whose bits look like any password.
+/// The accepted password and two typos. More passwords than that are guesses, and their combined bits would match any
+/// password.
 const MAX_PASSWORDS: u32 = 3;
-/// With more binds of several passwords, one of them comes from a device.
+/// If several passwords account for more binds than this, one of them comes from a device.
 const MAX_TYPED_BINDS: u64 = 12;
 
 impl Offender {
-    /// Returns true if the pair repeats an incorrect password, and has few enough for [`Self::without_early_attempts`].
+    /// Returns true if the pair repeats an incorrect password, and has few enough passwords and binds for
+    /// [`Self::without_early_attempts`].
     pub fn may_have_early_attempts(&self) -> bool {
         let passwords = self.tally.wrong_passwords.number(u64::MAX);
         (1..=MAX_PASSWORDS).contains(&passwords) && self.wrong_binds() > u64::from(passwords)

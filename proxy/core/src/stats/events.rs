@@ -1,4 +1,4 @@
-//! Counts lockouts and refused right passwords by day, and lists the latest ones.
+//! Counts lockouts and rejected correct passwords by day, and lists the latest ones.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::store::NameKey;
 
 const SAME_EVENT_WITHIN: Duration = Duration::from_secs(10);
 
-/// An event that the report counts one by one, because several members may see the same.
+/// An event that the report counts individually, because several members may see the same event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Event {
@@ -22,7 +22,7 @@ pub enum Event {
     LockoutPreventable,
     /// The directory locked the account in shadow mode, and would have with `Enforce`.
     LockoutInevitable,
-    /// `Enforce` would have refused a right password.
+    /// `Enforce` would have rejected a correct password.
     RightPassword,
 }
 
@@ -35,8 +35,8 @@ pub struct RecordedEvent {
 }
 
 impl Event {
-    /// Returns the seconds within which two such events of one account are the same. Alice's phone may be seen at two members
-    /// or under two names, but her account could have been locked only once within the lockout time.
+    /// Returns the interval in seconds within which two such events for one account count as one. A phone may be seen
+    /// at two members or under two names, but the account could have been locked only once within the lockout duration.
     pub fn same_within(self, policy: Option<&LockoutPolicy>) -> u64 {
         let time = match self {
             Self::LockoutPrevented => policy.map_or(SAME_EVENT_WITHIN, lockouts::duration),
@@ -82,7 +82,7 @@ impl EventLog {
         self.counts.retain(|(day, _), _| *day >= today.first_of(MAX_DAYS as u32));
     }
 
-    /// Adds the listed events of another process. One that both have recorded counts once.
+    /// Adds the listed events of another process. An event that both processes have recorded counts once.
     pub fn add_listed(&mut self, mut events: Vec<RecordedEvent>, policy: Option<&LockoutPolicy>) {
         let unlisted = self.unlisted();
         events.extend(self.latest.drain(..));
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_inherited_event_that_is_known_already_counts_once() {
+    fn an_inherited_event_that_is_already_known_counts_once() {
         let log_of = |names: &[u8]| {
             let mut log = EventLog::new(3);
             for &name in names {
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn each_event_counts_once_for_31_days_although_the_list_is_short() {
+    fn events_are_counted_for_31_days_even_after_they_drop_out_of_the_list() {
         let mut events = EventLog::new(3);
         for day in 0..40 {
             for name in [1, 1, 2, 3, 4, 5, 4] {

@@ -1,22 +1,23 @@
-//! The kinds of failed binds that the reports keep apart.
+//! The kinds of failed binds that the reports distinguish.
 
 use super::password_counter::PasswordCounter;
 
 /// What happened to a bind that was answered with code 49.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Failed {
-    /// The directory refused it.
+    /// The directory rejected the bind.
     Forwarded(PasswordCounter),
-    /// It was refused here, because the directory has refused its password.
+    /// The proxy rejected the bind, because the directory had rejected its password before.
     Here(PasswordCounter),
-    /// It was refused here, although the directory has not refused its password. That may be the right one.
+    /// The proxy throttled the bind. The directory has not rejected its password, which may be correct.
     HeldBack(PasswordCounter),
-    /// The directory refused it, but not for a wrong password: the account is locked, for example.
+    /// The directory rejected the bind for a reason other than an incorrect password, for example because the account
+    /// is locked.
     Barred { passwords: PasswordCounter, is_in_shadow: bool },
-    /// The directory refused it in shadow mode.
+    /// The directory rejected the bind in shadow mode.
     InShadow {
         passwords: PasswordCounter,
-        /// True if `Enforce` would have kept it from the directory.
+        /// True if `Enforce` would have kept the bind from the directory.
         avoidable: bool,
     },
 }
@@ -30,7 +31,7 @@ pub struct Tally {
     pub barred: u64,
     pub held_back: u64,
     pub passwords: PasswordCounter,
-    /// The part of `passwords` that the directory has found wrong.
+    /// The part of `passwords` that the directory has rejected as incorrect.
     pub wrong_passwords: PasswordCounter,
 }
 

@@ -1,7 +1,8 @@
-//! Tells the failed binds that may have locked an account from those that only met the lockout.
+//! Distinguishes the failed binds that may have locked an account from those that arrived when it was already locked.
 //!
-//! The Wi-Fi has cost Alice four failures, and her phone causes the fifth and retries at once. The directory dates failures
-//! by the second, so each retry looks as if it had been counted, and the phone alone would explain the lockout.
+//! For example, a Wi-Fi client causes four failures, and a phone causes the fifth and retries immediately. The
+//! directory records failure times in whole seconds, so each retry looks as if it had been counted, and the phone alone
+//! would seem to explain the lockout.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,7 @@ use crate::account::{AccountState, DirectoryTime};
 use crate::store::NameKey;
 use crate::time::Tick;
 
-/// A full table starts anew, and its accounts then get one more bind that may have been counted.
+/// A full table is cleared, so one more bind for each of its accounts may then be wrongly considered counted.
 const CAPACITY: usize = 4_096;
 
 /// A failed bind after which the account was locked.
@@ -50,7 +51,7 @@ impl BindAtLock {
 struct LockSighting {
     last_failure: DirectoryTime,
     first_seen: Tick,
-    /// The lowest failure count before any of the binds. One without a read may have met 0.
+    /// The lowest failure count before any of the binds. A bind without a read is assumed to have found 0.
     lowest_before: u32,
     counted: u32,
 }
@@ -75,7 +76,7 @@ impl LockSightings {
                 bind.failures.is_none_or(|failures| known.lowest_before.saturating_add(known.counted) <= failures)
             }
             Some(_) if bind.before == StateBefore::Unread => false,
-            // An account that was open again has a new lockout, even if the second is the same.
+            // An account that was unlocked in between has a new lockout, even within the same second.
             Some(_) | None => {
                 if self.0.len() >= CAPACITY {
                     self.0.clear();

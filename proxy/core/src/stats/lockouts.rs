@@ -1,9 +1,9 @@
 //! Counts the failed binds of each name as a directory does, with and without the cache. This shows which lockouts the
 //! cache prevents.
 //!
-//! An unclear case is no prevented lockout. Directories differ: some forget each failure after the window, others forget
-//! all of them after a window without any. A lockout without the cache must follow from both rules, and the cache must
-//! prevent it by both.
+//! An unclear case is not counted as a prevented lockout. Directories differ: some expire each failure after the
+//! window, and others reset the whole count after a window without failures. The lockout must occur without the cache
+//! under both rules, and the cache must prevent it under both.
 
 use std::collections::VecDeque;
 use std::sync::LazyLock;
@@ -19,13 +19,13 @@ use crate::account::{LockoutPolicy, TIMESTAMP_ROUNDING};
 use crate::store::NameKey;
 use crate::time::Tick;
 
-/// Up to `SETS * NAMES_PER_SET` names are counted at the same time. Of the names in a full set, a silent one or the one with
-/// the fewest failures makes room, so that a flood of names does not displace one that repeats.
+/// Up to `SETS * NAMES_PER_SET` names are counted at the same time. In a full set, an inactive name or the one with the
+/// fewest failures is evicted, so that a flood of names does not displace one that repeats.
 const SETS: usize = 1024;
 const NAMES_PER_SET: usize = 32;
 /// The time of each failure is kept, so a very high threshold leaves room for fewer names.
 const FAILURES_PER_SET: usize = 4 * MAX_FAILURES as usize;
-/// The most failures that are counted for a name. Active Directory's threshold is at most 999.
+/// The maximum number of failures that are counted for a name. Active Directory's threshold is at most 999.
 const MAX_FAILURES: u32 = 1000;
 /// If a lock does not end by itself, an administrator is assumed to end it within this time.
 const UNLOCKED_WITHIN: Duration = Duration::from_secs(86_400);
@@ -46,13 +46,13 @@ struct Set {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct FailureStreak {
     name: NameKey,
-    /// When clients sent the latest of them. At most as many as prove a lockout are kept.
+    /// The times at which clients sent the latest failures. Only as many as are needed to prove a lockout are kept.
     sent: VecDeque<Tick>,
-    /// The passwords that were held back. One of them may be right.
+    /// The throttled passwords. One of them may be correct.
     held_back: PasswordCounter,
-    /// How many have reached the directory.
+    /// How many of the failures have reached the directory.
     reached: u32,
-    /// How many would have reached it in `Enforce` mode.
+    /// How many of the failures would have reached the directory in `Enforce` mode.
     unavoidable: u32,
     last: Tick,
     /// Until then, the account would be locked without the cache, and the directory would count nothing.
@@ -67,7 +67,7 @@ pub struct Page {
 }
 
 impl Page {
-    /// A page ends with the set that takes it beyond about so many bytes.
+    /// A page ends with the set that takes it beyond approximately this size.
     const BYTES: usize = 64 * 1024;
 
     /// Returns the first set of the next page.
@@ -98,8 +98,9 @@ pub fn duration(policy: &LockoutPolicy) -> Duration {
 impl Lockouts {
     /// Counts a failed bind. Returns true if the account would be locked now without the cache.
     ///
-    /// `known` is called before that. It returns the number of failures that all members together sent to the directory
-    /// within the window, or `None` if the directory may not have counted the failures since the given time.
+    /// `known` is called before a prevented lockout is reported. It returns the number of failures that all members
+    /// together sent to the directory within the window, or `None` if the directory may not have counted the failures
+    /// since the given time.
     pub fn failed(
         &self,
         name: &NameKey,
@@ -128,7 +129,7 @@ impl Lockouts {
     }
 
     /// Notes that the directory locked the account just now, in shadow mode. Returns whether `Enforce` would have
-    /// prevented it, or `None` if the lockout is known already. `known` is that of [`Self::failed`].
+    /// prevented it, or `None` if the lockout is known already. `known` has the same meaning as in [`Self::failed`].
     pub fn locked(&self, name: &NameKey, policy: &LockoutPolicy, known: u32, now: Tick) -> Option<bool> {
         let mut set = self.set(name).lock();
         let streak = FailureStreak::of(&mut set, name, policy, now);
@@ -222,8 +223,8 @@ impl FailureStreak {
 
     /// Returns the number of failed binds that prove a lockout.
     ///
-    /// Directly, a password that was held back might have logged in and reset the counter. Among twice the threshold, there
-    /// are enough failures on one side of that login.
+    /// Without the proxy, a throttled password might have logged in and reset the failure count. With twice the
+    /// threshold, there are enough failures on one side of that login.
     fn needed(&self, policy: &LockoutPolicy) -> usize {
         let threshold = policy.max_failures as usize;
         if self.held_back == PasswordCounter::NONE { threshold } else { 2 * threshold }
@@ -233,7 +234,7 @@ impl FailureStreak {
         let (reached, unavoidable) = match failed {
             Failed::Here(_) => (0, 0),
             Failed::HeldBack(password) => {
-                // Alice types her right password again and again, and each try would have been a login.
+                // The user may be retyping the correct password, in which case each attempt would have been a login.
                 if self.held_back.includes(password) {
                     self.sent.clear();
                 }
@@ -276,7 +277,7 @@ mod tests {
         Failed::InShadow { passwords: NONE, avoidable }
     }
 
-    /// Five failures within 30 minutes lock for 30 minutes.
+    /// Five failures within 30 minutes lock the account for 30 minutes.
     fn policy() -> LockoutPolicy {
         let half_an_hour = Some(Duration::from_secs(1800));
         LockoutPolicy { max_failures: 5, window: half_an_hour, lockout: half_an_hour }
@@ -296,7 +297,7 @@ mod tests {
         let every = |minutes: u64, last: u64| {
             (0..=last).step_by(minutes as usize).map(|minute| (minute, if minute == 0 { FORWARDED } else { HERE }))
         };
-        // The fifth failure locks for 30 minutes, then it begins anew.
+        // The fifth failure locks the account for 30 minutes, and then counting restarts.
         assert_eq!(prevented(&policy(), every(5, 120)), [20, 70, 120]);
         // Some directories forget each failure after half an hour, and never count five.
         assert_eq!(prevented(&policy(), every(10, 600)), [] as [u64; 0]);
@@ -307,14 +308,14 @@ mod tests {
     }
 
     #[test]
-    fn guesses_reach_the_directory_and_lock_the_account() {
+    fn a_lockout_caused_by_forwarded_guesses_is_not_counted_as_prevented() {
         assert_eq!(prevented(&policy(), (0..20).map(|minute| (minute, FORWARDED))), [] as [u64; 0]);
         let mixed = [FORWARDED, HERE, FORWARDED, HERE, FORWARDED];
         assert_eq!(prevented(&policy(), (0..).zip(mixed)), [4]);
     }
 
     #[test]
-    fn a_password_that_is_held_back_may_be_the_right_one() {
+    fn a_throttled_password_is_treated_as_possibly_correct() {
         let held_back = |password: u64| Failed::HeldBack(PasswordCounter::one(&Digest([password as u8; 16])));
         assert_eq!(prevented(&policy(), (0..25).map(|minute| (minute, held_back(1)))), [] as [u64; 0]);
         let beside_a_phone = (0..25).map(|minute| (minute, if minute % 4 == 0 { held_back(1) } else { HERE }));
@@ -345,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn shadow_mode_tells_which_lockouts_enforce_would_prevent() {
+    fn shadow_mode_reports_which_lockouts_enforce_would_prevent() {
         let lock = |avoidable: [bool; 5], known| {
             let lockouts = Lockouts::default();
             for (minute, avoidable) in (0..).zip(avoidable) {
@@ -363,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crowd_of_names_does_not_displace_one_that_repeats() {
+    fn a_flood_of_names_does_not_evict_a_name_that_fails_repeatedly() {
         let lockouts = Lockouts::default();
         let fail = |name: NameKey, minute| lockouts.failed(&name, HERE, &policy(), |_| Some(1), Tick(minute * MINUTE));
         assert!(!fail(ALICE, 0));

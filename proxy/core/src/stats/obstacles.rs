@@ -1,4 +1,5 @@
-//! The latest binds that have failed whatever their password was: at a locked or expired account, or from a stopped source.
+//! The latest binds that failed regardless of their password: for a locked or expired account, or from a blocked
+//! source.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ const CAPACITY: usize = 4_096;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Obstacle {
-    /// The limit on guessing has refused the bind. All others are answers of the directory.
+    /// The guess limit blocked the bind. All other variants are responses from the directory.
     Stopped,
     Locked,
     Disabled,
@@ -28,7 +29,7 @@ pub enum Obstacle {
     Idle,
     /// A restriction such as Protected Users forbids simple binds. No read shows that.
     Restricted,
-    /// One that only a later release knows, or an answer without a known reason.
+    /// An obstacle that only a later release knows, or an answer without a known reason.
     #[serde(other)]
     Unknown,
 }
@@ -45,11 +46,11 @@ pub struct BlockedBind {
     pub stopped: u64,
     /// The forwarded binds that the directory has not counted, because the account was already locked.
     pub uncounted: u64,
-    /// The last refusal that has proved the password right, as `data 532` does. The store has it as a login.
+    /// The last rejection that proved the password correct, as `data 532` does. The store records it as a login.
     pub right_password_at: Option<Tick>,
 }
 
-/// The last one of each name and source.
+/// The latest such bind for each name and source.
 #[derive(Debug, Default)]
 pub struct BlockedBinds(BTreeMap<(NameKey, Source), BlockedBind>);
 
@@ -74,17 +75,17 @@ impl BlockedBinds {
         );
     }
 
-    /// Notes a forwarded bind that has only met a lockout.
+    /// Records a forwarded bind that failed only because the account was already locked.
     pub fn note_uncounted(&mut self, key: NameKey, name: &[u8], source: Source, now: Tick) {
         self.renew(key, name, source, Obstacle::Locked, now, |known| known.uncounted += 1);
     }
 
-    /// Notes that the last refusal of this name and source has proved the password right.
+    /// Notes that the last rejection of this name and source has proved the password correct.
     pub fn note_right_password(&mut self, key: NameKey, name: &[u8], source: Source, now: Tick) {
         self.renew(key, name, source, Obstacle::Unknown, now, |known| known.right_password_at = Some(now));
     }
 
-    /// Changes the entry of a name and source. `obstacle` is that of a new one.
+    /// Updates the entry for a name and source. `obstacle` is used if the entry has to be created.
     fn renew(
         &mut self,
         key: NameKey,
@@ -103,7 +104,7 @@ impl BlockedBinds {
         }
     }
 
-    /// Drops those that are older than a day.
+    /// Drops the entries that are older than a day.
     pub fn expire(&mut self, now: Tick) {
         self.0.retain(|_, bind| now <= bind.at.after(ACTIVE_FOR));
     }
@@ -118,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flood_is_bounded_and_keeps_the_latest() {
+    fn the_table_stays_bounded_under_a_flood_and_keeps_the_latest_binds() {
         let mut binds = BlockedBinds::default();
         for number in 1..=10_000_u64 {
             let key = NameKey(u128::from(number).to_be_bytes());

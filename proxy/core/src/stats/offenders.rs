@@ -1,4 +1,4 @@
-//! Finds the devices that keep sending wrong passwords, with a bounded table of the most frequent ones.
+//! Finds the devices that keep sending incorrect passwords, with a bounded table of the most frequent ones.
 
 mod inherit;
 
@@ -16,7 +16,8 @@ use crate::time::Tick;
 /// Maximum number of bytes of a name in the report. A name of exactly this length may have been cut.
 pub const MAX_NAME: usize = 512;
 
-/// A name without an account is shown once it has failed so often, over at least this time. It then comes from a device.
+/// A name without an account is shown once it has failed this many times, over a minimum period. It is then assumed to
+/// come from a device.
 const FAILURES_OF_DEVICE: u64 = 3;
 const RECURRENCE_OF_DEVICE: Duration = Duration::from_secs(600);
 
@@ -37,7 +38,8 @@ pub struct Attempted {
     pub listener: Arc<str>,
     pub first: Tick,
     pub last: Tick,
-    /// All of them, of which `forwarded` reached the directory, and `held_back` were refused here although they may be right.
+    /// The total number of binds. Of these, `forwarded` reached the directory, and `held_back` were throttled, although
+    /// their passwords may be correct.
     pub count: u64,
     pub forwarded: u64,
     pub held_back: u64,
@@ -47,10 +49,10 @@ pub struct Attempted {
 
 /// The most frequent pairs of name and source, counted with the space-saving algorithm (Metwally, Agrawal, El Abbadi 2005).
 ///
-/// In a full table, a new pair replaces one that is no longer [active](ACTIVE_FOR). If all are, it replaces one with the
-/// lowest count, and continues from that count. For as long as a pair stays active, this guarantees
-/// `failures - overcount <= actual count <= failures`. After N binds, the `overcount` of a listed pair is at most
-/// N / capacity, and every pair with more binds than that is listed.
+/// In a full table, a new pair replaces one that is no longer [active](ACTIVE_FOR). If all are active, it replaces one
+/// with the lowest count, and continues from that count. For as long as a pair stays active, this guarantees
+/// `failures - overcount <= actual count <= failures`. After N binds, the `overcount` of a listed pair is at most N / capacity,
+/// and every pair with more binds than that is listed.
 #[derive(Debug)]
 pub struct Offenders {
     pairs: Vec<Pair>,
@@ -78,7 +80,7 @@ struct Pair {
     reported: Option<Reported>,
 }
 
-/// The binds of a pair that are in audit events.
+/// The binds of a pair that have been reported in audit events.
 #[derive(Clone, Copy, Debug, Default)]
 struct Reported {
     at: Tick,
@@ -128,8 +130,9 @@ impl Offenders {
             return self.add(first_bind(device, tally, now), now);
         };
         let pair = &mut self.pairs[at].offender;
-        // Alice's phone was mended last month, and today she mistypes at the same mail server. Added up, that would look
-        // like the phone again. A weekly job keeps its counts, because its password stays the same.
+        // Restart the counts for a different password after a long silence. If a phone was fixed last month, and today
+        // its user mistypes at the same mail server, the sum would look like the phone again. A weekly job keeps its
+        // counts, because its password stays the same.
         if now > pair.last_seen.after(ACTIVE_FOR) && !pair.tally.passwords.includes(tally.passwords) {
             let forgotten_until = Some(pair.last_seen);
             self.put(at, Offender { forgotten_until, ..first_bind(device, tally, now) });
@@ -151,8 +154,8 @@ impl Offenders {
         Ranking { pairs, unlisted: self.unlisted(now), forgotten_until: self.forgotten_until, ..Ranking::default() }
     }
 
-    /// Returns the binds that are due for an audit event: a pair's first ones at once, the others once in an `interval`.
-    /// Beyond `limit` pairs, the next call goes on.
+    /// Returns the binds that are due for an audit event: a pair's first binds immediately, and later ones once per
+    /// `interval`. Pairs beyond `limit` are returned by the next call.
     pub fn take_unreported(&mut self, interval: Duration, limit: usize, now: Tick) -> Vec<Attempted> {
         let mut due = Vec::new();
         for at in (self.next_to_report..self.pairs.len()).chain(0..self.next_to_report) {
@@ -165,7 +168,7 @@ impl Offenders {
         due
     }
 
-    /// Returns the most failures of an active pair that is not in the table.
+    /// Returns the highest possible failure count of an active pair that is not in the table.
     fn unlisted(&self, now: Tick) -> u64 {
         let has_lost_active = self.forgotten_until.is_some_and(|until| now <= until.after(ACTIVE_FOR));
         if has_lost_active { self.displaced_count } else { 0 }
@@ -227,7 +230,7 @@ impl Offenders {
         at
     }
 
-    /// Returns `None` if all pairs are active.
+    /// Returns the pair that has been inactive for the longest time, or `None` if all pairs are active.
     fn longest_silent(&mut self, now: Tick) -> Option<usize> {
         if now <= self.oldest.after(ACTIVE_FOR) {
             return None;

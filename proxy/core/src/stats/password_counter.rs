@@ -6,8 +6,9 @@ use crate::store::Digest;
 
 /// A set of different passwords, of which only the approximate number is known.
 ///
-/// A password sets one bit in each word, and the fullest word counts. Reports take three passwords for guessing and
-/// fewer for old devices. With one word, three would look like two in 5 % of the cases; with three words, in 0.01 %.
+/// A password sets one bit in each word, and the fullest word counts. Reports interpret three passwords as guessing,
+/// and fewer as devices with old passwords. With one word, three would look like two in 5 % of the cases; with three
+/// words, in 0.01 %.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct PasswordCounter([u64; 3]);
 
@@ -25,18 +26,18 @@ impl PasswordCounter {
         Self(array::from_fn(|word| self.0[word] | others[word]))
     }
 
-    /// Returns true if all passwords of `others` are in the set, or look so.
+    /// Returns true if all passwords of `others` are in the set, or appear to be.
     pub fn includes(self, others: Self) -> bool {
         self.and(others) == self
     }
 
-    /// Returns true if both sets have a password in common, or look so.
+    /// Returns true if both sets have a password in common, or appear to.
     pub fn overlaps(self, Self(others): Self) -> bool {
         self.0.into_iter().zip(others).all(|(own, other)| own & other != 0)
     }
 
-    /// Estimates the number of passwords that so many `binds` have brought (linear counting). It is never too high for up
-    /// to 7, and at most 300.
+    /// Estimates the number of different passwords among the given number of `binds` (linear counting). The estimate is
+    /// never too high for up to 7 passwords, and is at most 300.
     pub fn number(self, binds: u64) -> u32 {
         let free = self.0.into_iter().map(u64::count_zeros).fold(64, u32::min);
         let estimate = (64.0 * (64.0 / f64::from(free).max(0.6)).ln()).round() as u32;
@@ -60,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn three_guesses_are_told_from_two_old_passwords() {
+    fn three_guesses_are_distinguished_from_two_old_passwords() {
         for passwords in 0..=3 {
             let wrong = estimates(passwords).take(10_000).filter(|&estimate| estimate != passwords).count();
             assert!(wrong <= 5, "{passwords} passwords were miscounted {wrong} times");

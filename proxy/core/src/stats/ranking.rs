@@ -1,4 +1,4 @@
-//! A list of devices, and what is known about those that it lacks.
+//! A list of devices, with bounds for the devices that it omits.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -8,10 +8,10 @@ use super::failed::Tally;
 use crate::store::{NameKey, Source};
 use crate::time::Tick;
 
-/// A device that was silent for longer no longer sends an old password.
+/// A device that has been inactive for longer is assumed to no longer send an old password.
 pub const ACTIVE_FOR: Duration = Duration::from_secs(86_400);
 
-/// A name and a source that sends wrong passwords.
+/// A name and a source that sends incorrect passwords.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Offender {
     pub key: NameKey,
@@ -28,7 +28,7 @@ pub struct Offender {
     /// Time of the first bind since the pair was added to the table.
     pub first_seen: Tick,
     pub last_seen: Tick,
-    /// The last bind before the counts of this pair began anew, if they did.
+    /// The last bind before the counts of this pair were restarted, if they were.
     pub forgotten_until: Option<Tick>,
     /// True if the name has no account, and may be a password that a user typed into the wrong field.
     #[serde(skip)]
@@ -41,7 +41,7 @@ impl Offender {
         (!self.is_name_hidden && !self.name.is_empty()).then_some(&self.name)
     }
 
-    /// Returns the pair as another member may get it.
+    /// Returns the pair in the form in which it may be sent to another member.
     #[must_use]
     pub fn for_handover(self) -> Self {
         Self { name: self.shown_name().unwrap_or_default().into(), ..self }
@@ -52,11 +52,11 @@ impl Offender {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ranking {
     pub pairs: Vec<Offender>,
-    /// The most failures of a pair that is active and not listed.
+    /// The highest possible failure count of an active pair that is not listed.
     pub unlisted: u64,
     /// Whether there are more pairs than were requested.
     pub truncated: bool,
-    /// The most failures of one of those, active or not.
+    /// The highest failure count among the pairs that were truncated, active or not.
     pub most_left_out: u64,
     /// The latest bind that the tables have lost. They have every bind after it.
     pub forgotten_until: Option<Tick>,
@@ -75,8 +75,8 @@ impl Ranking {
         self
     }
 
-    /// Sorts the pairs by their failures, and keeps the first ones. Active ones come first, or the phones that were mended
-    /// last month would hide today's.
+    /// Sorts the pairs by their failures, and keeps the first ones. Active pairs come first, or devices that were fixed
+    /// last month would hide the current ones.
     #[must_use]
     pub fn top(mut self, limit: usize, now: Tick) -> Self {
         let is_active = |pair: &Offender| now <= pair.last_seen.after(ACTIVE_FOR);

@@ -13,15 +13,15 @@ pub(crate) const USUAL_ANSWER_TIME: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AcceptedPassword {
     pub known_by: PasswordTrace,
-    /// The latest login with it that this member knows.
+    /// The latest login with this password that this member knows of.
     pub at: Tick,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PasswordTrace {
-    /// Under the name that was asked for.
+    /// The password's digest under the name that was queried.
     Digest(Digest),
-    /// Its last failure in the account's record, which outlasts a flush and a password change.
+    /// The password's last failure in the account's record, which outlasts a flush and a password change.
     Failure { source: SourceTag, at: Tick },
 }
 

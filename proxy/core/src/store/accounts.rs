@@ -49,8 +49,8 @@ impl<W> BindCache<W> {
         self.records.write().add(&fact, at).then_some(StoreEffect::Recorded(fact))
     }
 
-    /// Records that this name and the account's DN belong to the account. The help desk may flush the DN while Alice's
-    /// phone binds as `alice@corp.example`, and the flush must reach the failures under both.
+    /// Records that this name and the account's DN belong to the account. The help desk may flush the DN while the
+    /// user's phone binds as `alice@corp.example`, and the flush must reach the failures under both.
     #[must_use = "effects must be published"]
     pub(crate) fn link_names(&self, name: NameKey, state: &AccountState, now: Tick) -> Vec<StoreEffect> {
         let record_key = RecordKey::Account(state.account);
@@ -59,8 +59,9 @@ impl<W> BindCache<W> {
         names.filter_map(|name| self.add_event(record_key, EventKind::Named(name), now)).collect()
     }
 
-    /// Returns the last flush of this account or name, or write to it through a member. The failures before it make no
-    /// password wrong, also those that reach this member later. They go on counting.
+    /// Returns the time of the last flush of this account or name, or of the last write to it through a member. Earlier
+    /// failures no longer make a password known-bad, even if they reach this member later. They still count toward the
+    /// failure budget.
     pub fn record_purged_at(&self, record_key: RecordKey, record: &Record) -> Option<Tick> {
         let of_names = match record_key {
             RecordKey::Account(_) => record.names().filter_map(|name| self.shards.flushed_at(&name)).max(),
@@ -69,13 +70,13 @@ impl<W> BindCache<W> {
         of_names.max(record.failures_forgotten_at())
     }
 
-    /// Ends the failures of a name, because one of their passwords may be right by now. They keep their levels, so a
-    /// password that fails again gets the next longer TTL and does not start over.
+    /// Expires the failures of a name, because one of their passwords may be correct by now. They keep their levels, so
+    /// a password that fails again gets the next longer TTL and does not start over.
     pub(crate) fn end_failures(&self, name: &NameKey, now: Tick) -> StoreEffect {
         self.shards.lock(name).end_failures(name, now, &self.policy.load().ttls())
     }
 
-    /// Remembers a failure of the account under one more of its names, so that the next refusal needs no read.
+    /// Caches a failure of the account under another of its names, so that the next rejection needs no read.
     #[must_use = "effects must be published"]
     pub(crate) fn copy_failure_to_name(
         &self,
@@ -93,21 +94,22 @@ impl<W> BindCache<W> {
             .effects
     }
 
-    /// Returns an answer that a directory has really given to a wrong password: the latest one for this name, or else
-    /// one that may be shown to any name. An unconfirmed one would show an attacker which guesses were never checked.
+    /// Returns an answer that a directory has really given to an incorrect password: the latest one for this name, or
+    /// else one that may be shown to any name. An answer that no directory has given would show an attacker which
+    /// guesses were never checked.
     pub(crate) fn usual_refusal(&self, name: &NameKey) -> Option<Arc<Verdict>> {
         let latest = self.shards.lock(name).entries.latest_answer(name);
         latest.filter(|it| !it.is_unconfirmed()).or_else(|| self.general_refusal())
     }
 
-    /// Returns an answer to a wrong password that may be shown to any name. Bob must not hear that his password has
-    /// expired because Alice's has.
+    /// Returns an answer to an incorrect password that may be shown to any name. One user must not be told that a
+    /// password has expired because another user's has.
     pub(crate) fn general_refusal(&self) -> Option<Arc<Verdict>> {
         let is_general = |it: &Verdict| !it.tells_of_expiry() && !it.is_unconfirmed();
         self.verdicts.lock().find(|it| self.classify(it) == VerdictClass::WrongPassword && is_general(it))
     }
 
-    /// Returns false for an answer with code 49 that no rule knows.
+    /// Returns false for an answer with code 49 that no rule matches.
     pub fn has_rule_for(&self, verdict: &Verdict) -> bool {
         self.policy.load().rules.has_rule_for(verdict)
     }

@@ -37,7 +37,7 @@ pub const SWEEP_SLOTS_PER_SHARD: usize = 512;
 pub struct CachedFailure {
     pub verdict: Arc<Verdict>,
     pub failure: decide::RememberedFailure,
-    /// True if the TTL has passed that the failure got at first.
+    /// True if the failure's initial TTL has passed.
     pub has_expired: bool,
 }
 
@@ -120,9 +120,9 @@ impl<W> BindCache<W> {
 
     /// Like [`Self::decide`], for callers that can read the state of the account.
     ///
-    /// `holds` gets a stored failure. It returns whether the failure may be repeated,
-    /// or `None` to let the TTL decide. If it may not, the bind gets the lease, and the caller can read the
-    /// account and compare it with [`Self::remembered`].
+    /// `holds` gets a stored failure. It returns whether the failure may be answered from the cache, or `None` to let
+    /// the TTL decide. If it may not, the bind gets the lease, and the caller can read the account and compare it with
+    /// [`Self::remembered`].
     pub fn decide_by_state(
         &self,
         credential: &Credential,
@@ -190,7 +190,7 @@ impl<W> BindCache<W> {
         Some((fact.verdict, fact.stamp.at()))
     }
 
-    /// Notes that this password is refused once more. With `renew_ttl`, its TTL begins anew.
+    /// Records another rejection of this password. With `renew_ttl`, its TTL restarts.
     pub(crate) fn confirm(&self, credential: &Credential, renew_ttl: bool, now: Tick) {
         let ttl = if renew_ttl { self.policy.load().ttl } else { Duration::ZERO };
         for (name, digest) in credential.hashes() {
@@ -198,7 +198,7 @@ impl<W> BindCache<W> {
         }
     }
 
-    /// Gives the passwords that failed up to this one a new chance, because the account has changed since.
+    /// Allows this password, and those that failed before it, to be retried, because the account has changed since.
     #[must_use = "effects must be published"]
     pub fn account_changed(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
         let ttls = self.policy.load().ttls();
@@ -208,7 +208,7 @@ impl<W> BindCache<W> {
             .collect()
     }
 
-    /// Returns true if this password was right, has failed once, and may now be tried again.
+    /// Returns true if this password was correct before, has failed once, and may now be tried again.
     pub(crate) fn is_second_try(&self, credential: &Credential, now: Tick) -> bool {
         let max_ttl = self.policy.load().max_ttl;
         let stored = credential
@@ -217,8 +217,8 @@ impl<W> BindCache<W> {
         stored.is_some_and(|stored| stored.level == 0 && !stored.live) && self.shards.was_right(credential)
     }
 
-    /// Returns true if the name was flushed lately, and no password has failed since. The next password then passes
-    /// even if it is sprayed.
+    /// Returns true if the name was flushed lately, and no password has failed since. The next password is then
+    /// forwarded even if it is sprayed.
     pub fn has_unused_flush(&self, name: &NameKey, now: Tick) -> bool {
         let since = self.shards.flushed_at(name).map(|flushed| now.since(flushed));
         since.is_some_and(|since| since < FLUSH_ATTEMPT_LIFETIME && self.attempts_within(name, Some(since), now) == 0)

@@ -1,4 +1,4 @@
-//! What the cache learned and forgot, as values for metrics, logs and peers.
+//! The changes to the cache, as values for metrics, logs, and peers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,42 +29,43 @@ pub enum StoreEffect {
     },
     /// The directory reported a wrong password, but the failure was not recorded.
     NotRecorded { name: NameKey, reason: NotRecorded },
-    /// A bind succeeded. Its password becomes the last good one, and all nodes forget its failure.
+    /// A bind succeeded. Its password becomes the last known-good one, and all nodes clear its failure.
     Succeeded {
         name: NameKey,
         digest: Digest,
         /// Whether a live failure was removed.
         removed: bool,
-        /// Whether to tell peers. False if they already know that this is the last good password.
+        /// Whether to tell peers. False if they already know that this is the last known-good password.
         replicate: bool,
         /// True if nothing has changed except the time of the name's last login.
         is_refresh: bool,
         /// Time for which the fact must be remembered.
         ttl: Duration,
     },
-    /// The bind failed although the password was right (the account is not usable now). All nodes forget its failure.
+    /// The bind failed although the password was correct (the account is not usable now). All nodes clear its failure.
     PasswordWasRight {
         name: NameKey,
         digest: Digest,
         /// Whether a live failure was removed.
         removed: bool,
-        /// Whether to tell peers. False if they already know that this is the last good password.
+        /// Whether to tell peers. False if they already know that this is the last known-good password.
         replicate: bool,
         /// Time for which the fact must be remembered.
         ttl: Duration,
     },
     /// The record of an account has a new event.
     Recorded(AccountFact),
-    /// A fact that no answer has brought: a copy under the other folding of a name, or the end of a failure.
+    /// A fact that does not come from a directory's answer: a copy under the other folding of a name, or the early
+    /// expiration of a failure.
     Derived(Box<Fact>),
-    /// The last good password failed, so the name has none now.
+    /// The last known-good password failed, so the name has none now.
     LastGoodEnded { name: NameKey },
-    /// An upstream rejected known good passwords of several names at once. From now on its failures are suspected.
+    /// An upstream rejected the known-good passwords of several names at once. From now on, it is suspect.
     UpstreamDistrusted {
         /// The configured name.
         upstream: Arc<str>,
     },
-    /// A distrusted upstream accepts passwords again.
+    /// A suspect upstream accepts passwords again.
     UpstreamTrusted {
         /// The configured name.
         upstream: Arc<str>,
@@ -88,7 +89,7 @@ pub enum Delivery {
     LocalOnly,
     /// It may be dropped from a full queue, because any client can cause it at any rate. Anti-entropy repairs the loss.
     BestEffort,
-    /// It is never dropped, because it voids failures: a member that missed it would go on refusing a right password.
+    /// It is never dropped, because it voids failures: a member that missed it would keep rejecting a correct password.
     Reliable,
 }
 
@@ -112,7 +113,7 @@ impl StoreEffect {
         }
     }
 
-    /// Returns true if this is a login with a password that was already known as good.
+    /// Returns true if this is a login with a password that was already known-good.
     #[inline]
     pub fn is_refresh(&self) -> bool {
         matches!(self, Self::Succeeded { is_refresh: true, .. })
@@ -153,12 +154,12 @@ pub enum NotRecorded {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PurgeCause {
-    /// The directory accepted a password change or the end of a lock.
+    /// The directory accepted a password change or an unlock.
     PasswordChanged,
     /// The directory shows another state of the account than at the time of the failures.
     AccountChanged,
-    /// The last good password failed, so the valid one may be among those cached as wrong.
+    /// The last known-good password failed, so the correct one may be among those cached as known-bad.
     LastGoodFailed,
-    /// An administrator asked for it.
+    /// An administrator requested a flush.
     Flush,
 }

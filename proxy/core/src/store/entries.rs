@@ -25,7 +25,7 @@ pub(super) const PEER_BUCKET: usize = SOURCE_BUCKETS;
 /// A failure that is valid until the account changes is kept for at least this time after its last use.
 const MIN_RETENTION_WITH_VERSION: Duration = Duration::from_secs(2 * 86_400);
 
-/// A password that is rejected from the cache so often comes from a device. A user may make the same typo twice.
+/// A password that is rejected from the cache this many times comes from a device. A user may make the same typo twice.
 const HITS_OF_DEVICE: u32 = 2;
 
 /// Marks the end of a chain.
@@ -51,11 +51,11 @@ pub(super) struct Entry {
     /// Whether the entry is counted in [`Entries::live`]. Sweeps and purges clear it, so it can outlast the TTL a
     /// little.
     live: bool,
-    /// True once it has had [`HITS_OF_DEVICE`], also before a restart.
+    /// True once the entry has had [`HITS_OF_DEVICE`] hits, including hits before a restart.
     is_repeated: bool,
 }
 
-/// What decides whether a stored failure may be repeated.
+/// The data that decides whether a stored failure may be answered from the cache.
 #[derive(Clone, Copy, Debug)]
 pub struct StoredFailure {
     pub password_version: Option<PasswordVersion>,
@@ -369,8 +369,8 @@ impl Entries {
         }
     }
 
-    /// Applies `status_of` to each entry of the name. An entry that has only ended stays dormant and keeps its level,
-    /// because its password may still be wrong.
+    /// Applies `status_of` to each entry of the name. An entry that has merely expired stays dormant and keeps its
+    /// level, because its password may still be incorrect.
     pub(super) fn void_failures(
         &mut self,
         name: &NameKey,

@@ -11,14 +11,14 @@ pub(super) const MAX_ENTRIES_PER_NAME: usize = 16;
 /// Slots searched for an entry of a source that exceeds its quota. Such a source holds at least an eighth of the slots,
 /// so the search misses all of its entries only once in 5,000 times.
 const SOURCE_PROBES: u32 = 64;
-/// In a full shard, a source that holds more than one in this many entries has its own evicted. An attacker who floods
-/// the cache from one address then displaces his own entries, and not the one for Alice's phone.
+/// In a full shard, a source that holds more than one in this many entries has its own entries evicted. An attacker who
+/// floods the cache from one address then displaces his own entries, and not the one for Alice's phone.
 const SOURCE_QUOTA_DIVISOR: usize = 8;
 /// How dispensable an entry is: one point if it is dormant and one if it has no hits. Among equals the least recently
 /// used entry goes first.
 ///
-/// A dormant entry with a recent hit still knows how often its password failed, so it is worth as much as a live one
-/// without hits.
+/// A dormant entry with a recent hit still records how often its password failed, so it is worth as much as a live
+/// entry without hits.
 type Rank = (u8, Reverse<CoarseTick>);
 
 /// A failure from a peer that needs room in the store.
@@ -35,9 +35,9 @@ impl PeerFailure {
 
     /// Returns whether the failure may replace an entry of this rank.
     ///
-    /// It has no hits here, but may have some on other nodes. A live failure may replace a dormant entry without hits,
-    /// and any entry that was used less recently. A dormant failure may only replace a dormant entry without hits that
-    /// was used less recently.
+    /// The peer's failure has no hits on this node, but may have some on other nodes. A live failure may replace a
+    /// dormant entry without hits, and any entry that was used less recently. A dormant failure may only replace a
+    /// dormant entry without hits that was used less recently.
     fn may_replace(self, (points, Reverse(used)): Rank) -> bool {
         let own = if self.live { 1 } else { 2 };
         points > own || (used < self.used && (points == own || self.live))
@@ -100,7 +100,7 @@ impl Entries {
         false
     }
 
-    /// Evicts the most dispensable of the next entries.
+    /// Evicts the most dispensable of the next few entries at the clock hand.
     pub(super) fn evict_worst(&mut self, now: Tick) {
         if let Some((_, slot)) = self.find_worst(now) {
             self.free(slot);
@@ -108,7 +108,7 @@ impl Entries {
         }
     }
 
-    /// Returns the most dispensable of the next entries.
+    /// Returns the most dispensable of the next few entries at the clock hand.
     fn find_worst(&mut self, now: Tick) -> Option<(Rank, u32)> {
         self.eviction_hand.find_highest(&self.slab, |entry| {
             let points = u8::from(entry.expires <= now) + u8::from(entry.hits == 0);

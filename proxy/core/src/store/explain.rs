@@ -10,7 +10,7 @@ use crate::account::PasswordVersion;
 pub enum NameQuery<'a> {
     /// The name as a client sends it.
     Name(&'a [u8]),
-    /// The keys of a name, when a peer asks: it sends no names.
+    /// The hashed keys of a name. A peer sends these instead of the name itself.
     Keys(&'a [NameKey]),
     /// The short hash that logs show instead of the name.
     Short(u32),
@@ -21,7 +21,7 @@ pub struct Explanation {
     pub name: NameKey,
     /// Failed binds, including dormant ones.
     pub entries: Vec<EntryExplanation>,
-    /// Time since the last good password succeeded. `None` if none is known, or if it has failed since.
+    /// Time since the last known-good password succeeded. `None` if none is known, or if it has failed since.
     pub last_good: Option<Duration>,
     /// Attempts that a directory has not answered yet.
     pub in_flight: usize,
@@ -33,7 +33,8 @@ impl Explanation {
         entries.is_empty() && last_good.is_none() && *in_flight == 0
     }
 
-    /// Adds the entries that are stored under another key of the name. The copy of a failure counts as that failure.
+    /// Adds the entries that are stored under another key of the same name. A failure that is stored under both keys
+    /// counts once.
     pub(super) fn merged(mut self, older: Self) -> Self {
         let Self { name: _, entries, last_good, in_flight } = older;
         let known = self.entries.len();

@@ -1,12 +1,13 @@
-//! Finds out whether a distrusted server has refused right passwords or old ones, at the cost of few attempts.
+//! Finds out, with few attempts, whether a suspect server has rejected correct passwords or old ones.
 //!
 //! An outage of the password backend looks just like several phones whose passwords were reset. In the first case the
 //! failures must end soon after the repair. In the second they must stay, or the phones lock their accounts. So the
 //! *suspected* failures keep their TTL, and now and then one password gets an *extra try*. If a suspected password
 //! succeeds, it was an outage, and all of them are withdrawn.
 //!
-//! Members need no message of their own for this. A password has had its extra try if it has reached its level sooner
-//! than its TTLs allow, and the gossiped failures and successes tell each member about the tries of the others.
+//! Members need no dedicated message to coordinate extra tries. A password has had its extra try if it has reached its
+//! escalation level sooner than its TTLs allow, and the gossiped failures and successes tell each member about the
+//! tries of the others.
 
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ use super::ttl::{EventTime, Ttls};
 use crate::account::decide::for_ttl;
 use crate::time::Tick;
 
-/// The facts that are copied at once when the whole store is read.
+/// The number of facts that are copied at a time when the whole store is read.
 const FACTS_PER_BATCH: usize = 4096;
 
 /// The failures that were withdrawn after an outage.
@@ -69,7 +70,7 @@ impl<W> BindCache<W> {
         for failure in self.all_failures(now) {
             let holds = now < failure.expires || failure.password_version.is_some();
             let good_until = self.shards.good_until(&failure.name, &failure.digest);
-            // Another member may have been quicker, and a phone has failed again since.
+            // Another member may have withdrawn the failure already, and a phone may have failed again since.
             let is_of_outage = failure.stamp.at() <= at && suspicion.covers(&failure, good_until, &ttls, now);
             if holds
                 && is_of_outage
@@ -84,9 +85,10 @@ impl<W> BindCache<W> {
 
     /// Suspects an outage if the stored failures look like one. Call it once a process has restored its state file, or joined.
     ///
-    /// The administrator repairs the password backend, and restarts the proxy too. The failures outlast that, but the
-    /// distrust does not, so everybody would stay refused for the TTL. Failures that have ended or have had their extra try
-    /// are no evidence: each restart after the recovery would give the phones with old passwords another attempt.
+    /// An administrator may repair the password backend and restart the proxy too. The cached failures survive the
+    /// restart, but the server's suspect status does not, so all users would be rejected until the TTL ends. Failures
+    /// that have ended or have had their extra try do not count as evidence. Otherwise, each restart after the recovery
+    /// would give phones with old passwords another attempt.
     pub fn resume_suspicion(&self, now: Tick) {
         let ttls = self.policy.load().ttls();
         let with_beginning = |failure| Some((self.awaits_extra_try_since(&failure, &ttls, now)?, failure.expires));
@@ -102,9 +104,10 @@ impl<W> BindCache<W> {
         }
     }
 
-    /// Returns when a name's last good password began to fail, if this failure of it is live and has had no extra try.
+    /// Returns when a name's last known-good password began to fail, if this failure of it is live and has had no extra
+    /// try.
     fn awaits_extra_try_since(&self, failure: &FailureFact, ttls: &Ttls, now: Tick) -> Option<Tick> {
-        // A failure that holds until the account changes was explained by a read of the account.
+        // A failure that stays cached until the account changes has a known cause: a read of the account explained it.
         let is_explained = failure.password_version.is_some_and(|version| version != for_ttl(version));
         if is_explained || now >= failure.expires {
             return None;
@@ -133,8 +136,8 @@ impl<W> BindCache<W> {
         }
     }
 
-    /// Learns of another member's extra try or success from a fact that is about to be merged. If each member kept its
-    /// own pace, three would use up the extra tries of twenty people in two minutes.
+    /// Learns of another member's extra try or success from a fact that is about to be merged. If each member paced
+    /// extra tries independently, three members would use up the extra tries of twenty people in two minutes.
     #[cold]
     pub(super) fn follow_suspects(&self, fact: &Fact, ttls: &Ttls, now: Tick) {
         match fact {
@@ -150,7 +153,7 @@ impl<W> BindCache<W> {
                 let is_withdrawn = failure.expires < failure.stamp.at().after(ttls.of_level(failure.level));
                 let tried_at = match failure.level {
                     _ if is_withdrawn => failure.expires.min(now),
-                    // That was the second try, which every password gets.
+                    // This was the second attempt, which every password gets, so it is not an extra try.
                     1 => return,
                     _ => failure.stamp.at(),
                 };
@@ -160,8 +163,9 @@ impl<W> BindCache<W> {
         }
     }
 
-    /// Returns the suspected failure of a password that was the last to be right for its name. No other password can
-    /// show an outage: if Alice has tried her new one too early, its success says nothing about the server.
+    /// Returns the suspected failure of this password, if it is the name's most recent correct password. No other
+    /// password can show an outage: if Alice has tried her new password too early, its success says nothing about the
+    /// server.
     fn good_suspect(&self, suspicion: &Suspicion, name: &NameKey, digest: &Digest, now: Tick) -> Option<FailureFact> {
         let (ttls, good_until) = (self.policy.load().ttls(), self.shards.good_until(name, digest)?);
         self.failure(name, digest, now).filter(|failure| suspicion.covers(failure, Some(good_until), &ttls, now))

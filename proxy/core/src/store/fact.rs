@@ -1,7 +1,8 @@
 //! The facts about binds that members gossip. They merge in any order and any number of times with the same result.
 //!
-//! Of two failures with the same digest, the later one wins. Facts about a name merge by maximum, and void the failures
-//! that they cover and that began no later. All times are cluster time, so ticks of different nodes can be compared.
+//! Of two failures with the same digest, the later one wins. Facts about a name merge by keeping the latest time. Such
+//! a fact invalidates the failures that it applies to, unless their attempts began after it. All times are cluster
+//! time, so ticks of different nodes can be compared.
 
 use std::sync::Arc;
 
@@ -68,7 +69,7 @@ pub struct Success {
     pub at: EventTime,
 }
 
-/// All facts about a name except its failures. Always complete: a receiver needs nothing else.
+/// All facts about a name except its failures. They are always sent in full, never as a delta.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NameFacts {
     pub name: NameKey,
@@ -76,12 +77,12 @@ pub struct NameFacts {
     pub successes: [Success; 2],
     /// Attempts that began up to this time are void, because of a flush or a password change.
     pub purged: EventTime,
-    /// Time at which the last good password stopped being valid.
+    /// Time at which the last known-good password stopped being valid.
     pub last_good_ended: EventTime,
-    /// Attempts that began up to this time are void unless they used `others_except`: the last good password failed, so
-    /// the other passwords get a new chance.
+    /// Attempts that began up to this time are void unless they used `others_except`: the last known-good password
+    /// failed, so the other passwords get a new chance.
     pub others_purged: EventTime,
-    /// The last good password whose failure caused that purge.
+    /// The last known-good password, whose failure caused the purge of the other passwords.
     pub others_except: PasswordDigest,
 }
 

@@ -1,4 +1,5 @@
-//! How full the tables are that hold good passwords: that of the names, and that of the accounts' records.
+//! Reports the utilization of the two tables that hold known-good passwords: the name table and the table of account
+//! records.
 
 use super::cache::BindCache;
 
@@ -16,10 +17,10 @@ impl Fill {
 }
 
 impl<W> BindCache<W> {
-    /// Returns the fill of the shard with the most names.
+    /// Returns the utilization of the shard with the most names.
     ///
-    /// Each shard evicts by itself. With 64 shards of 64 names, the first good password is lost while about a quarter of
-    /// the whole table is still free, so the sum would warn too late.
+    /// Each shard evicts by itself. With 64 shards of 64 names, the first known-good password is lost while about a
+    /// quarter of the whole table is still free, so the sum would warn too late.
     pub fn name_fill(&self) -> Fill {
         let fills = (0..self.shards.count()).map(|index| {
             let shard = self.shards.lock_at(index);
@@ -28,7 +29,7 @@ impl<W> BindCache<W> {
         fills.max_by_key(|fill| fill.used).unwrap_or_default()
     }
 
-    /// Returns the fill of the accounts' records, in events.
+    /// Returns the utilization of the table of account records, measured in events.
     pub fn record_fill(&self) -> Fill {
         let (used, capacity) = self.records.read().account_events();
         Fill { used, capacity }

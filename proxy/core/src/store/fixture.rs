@@ -1,4 +1,4 @@
-//! What the unit tests of several modules share.
+//! Fixtures shared by the unit tests of several modules.
 
 use std::time::Duration;
 

@@ -46,7 +46,7 @@ impl Lease {
         self.is_one_time = ends_with_code(password);
     }
 
-    /// Lets the attempt count as sent from `now` on.
+    /// Resets the attempt's send time to `now`.
     ///
     /// A login may wait for a slot while others with the same password succeed. If it then fails because of a change,
     /// its failure must count as later than their successes. Otherwise it would not be cached, and the next login would
@@ -98,7 +98,7 @@ pub enum Release {
     /// Forward the client's own bind under this lease. If the client has disconnected, settle the lease as a fault, so
     /// that the next waiter can continue.
     Forward(Lease),
-    /// The bind has waited in a queue of the limit on guessing, and may go on.
+    /// The bind has waited in a guess limit queue, and may now proceed.
     Turn,
 }
 
@@ -116,9 +116,10 @@ pub enum Conclusion {
 impl Conclusion {
     /// Decides what the answer to one attempt means for identical attempts.
     ///
-    /// They have the same name, password and LDAP version, so they share every answer about these. That includes codes
-    /// 49 and 19 for locked, disabled and expired accounts: another attempt would get the same answer, and locked
-    /// accounts are the ones with many waiting devices. Any other code is about a single request, connection or moment.
+    /// Identical attempts have the same name, password and LDAP version, so they share every answer about these. That
+    /// includes codes 49 and 19 for locked, disabled and expired accounts: another attempt would get the same answer,
+    /// and locked accounts are the ones with many waiting devices. Any other code is about a single request, connection
+    /// or moment.
     pub(super) fn of(class: VerdictClass, verdict: Arc<Verdict>) -> Self {
         match class {
             VerdictClass::Success => Self::Success,

@@ -1,4 +1,4 @@
-//! The queues in which the limit on guessing lets the binds of an account wait, before anybody looks at their passwords.
+//! The queues in which the guess limit makes an account's binds wait before their passwords are evaluated.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -9,25 +9,28 @@ use super::record::{RecordKey, SourceTag};
 /// What the binds in a queue wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Awaited {
-    /// Guesses that have not been counted yet. A guess has to wait for the lock on its account, and the good password does
-    /// not. Of 600 binds that an attacker sends at once, the right one would otherwise log in before the others are counted.
+    /// Guesses that have not been counted yet. A guess has to wait for the cluster lock on its account, but the
+    /// known-good password does not. If an attacker sent 600 binds at once, the one with the correct password would
+    /// otherwise log in before the others are counted.
     Guesses,
-    /// The read that shows whether a stop still holds. If Alice's mail client opens three connections with her new
-    /// password, one of them causes that read, and the other two must not be refused meanwhile.
+    /// The account read that shows whether a block still applies. If Alice's mail client opens three connections with
+    /// her new password, one of them causes that read, and the other two must not be rejected meanwhile.
     StopCheck,
-    /// The read that finds the account of a name with a good password.
+    /// The read that finds the account of a name with a known-good password.
     FirstRead,
-    /// The lock on an account for which nobody is stopped, as without soft lockout. This queue only counts its guesses, and keeps none waiting.
+    /// The cluster lock on an account for which no source is blocked, for example without soft lockout. This queue only
+    /// counts the account's guesses, and never makes one wait.
     Lock,
 }
 
 impl Awaited {
     fn max_under_way(self) -> usize {
         match self {
-            // With one, every typing error would delay the next login of its account.
+            // With a limit of one, every typo would delay the next login to the account.
             Self::Guesses => 2,
             Self::StopCheck | Self::FirstRead => 1,
-            // Those beyond this go to the directory. With a few, six devices that wake up together would lock the account.
+            // Binds beyond this limit go to the directory. With a low limit, six devices that wake up together would
+            // lock the account.
             Self::Lock => 32,
         }
     }
@@ -35,7 +38,7 @@ impl Awaited {
 
 type QueueKey = (RecordKey, Awaited);
 
-/// The queues that have a bind under way. `W` is the caller's handle for a waiting bind.
+/// The queues that have a bind in progress. `W` is the caller's handle for a waiting bind.
 pub(crate) struct GuessQueues<W>(Box<[Mutex<QueueShard<W>>]>);
 
 type QueueShard<W> = HashMap<QueueKey, GuessQueue<W>>;
@@ -44,7 +47,7 @@ type QueueShard<W> = HashMap<QueueKey, GuessQueue<W>>;
 struct GuessQueue<W> {
     under_way: Vec<u64>,
     waiting: HashMap<SourceTag, VecDeque<(u64, W)>>,
-    /// The sources take turns, so that the owner waits behind one of an attacker's binds, and not behind all of them.
+    /// The sources take turns, so that the user waits behind one of an attacker's binds, and not behind all of them.
     next_sources: VecDeque<SourceTag>,
     last_number: u64,
 }
@@ -80,7 +83,7 @@ impl<W> GuessQueues<W> {
         }
     }
 
-    /// Gives up a place. Returns the bind whose turn has come.
+    /// Releases a place in the queue. Returns the waiting bind that may proceed next.
     #[must_use = "waiters stay parked until they are told"]
     pub(crate) fn leave(&self, place: Place) -> Option<W> {
         let (account, awaited) = place.key;
@@ -175,7 +178,7 @@ mod tests {
 
     const ALICE: RecordKey = RecordKey::Account(AccountId([1; 16]));
 
-    /// Enters a bind from each of these sources. A waiting one is known by its position.
+    /// Enqueues one bind from each of these sources. A waiting bind is identified by its index.
     fn enter(queues: &GuessQueues<usize>, sources: &[u32]) -> Vec<Option<Place>> {
         let place = |(position, source): (usize, &u32)| {
             Some(queues.lock(ALICE, Awaited::Guesses).enter(SourceTag(*source), || position))
@@ -184,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn two_binds_are_under_way_and_the_other_sources_take_turns() {
+    fn two_binds_proceed_at_once_and_waiting_sources_are_served_round_robin() {
         let queues = GuessQueues::new(1);
         let mut places = enter(&queues, &[7, 7, 7, 7, 7, 8, 9, 8]);
         assert!(
@@ -201,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bind_that_gives_up_waiting_gets_no_turn_and_frees_none() {
+    fn a_bind_that_stops_waiting_is_skipped_and_releases_no_other_bind() {
         let queues = GuessQueues::new(1);
         let mut places = enter(&queues, &[7, 7, 8, 9, 9]);
         let next = [2, 3, 0, 1].map(|position| queues.leave(places[position].take().unwrap()));

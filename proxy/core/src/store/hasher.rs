@@ -1,4 +1,4 @@
-//! Hashes names and passwords in the way that every member of the cluster can.
+//! Hashes names and passwords in a way that every cluster member can reproduce.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -81,7 +81,7 @@ impl<'a> Hasher<'a> {
         else {
             return false;
         };
-        // Its own hashes stay first, because its waiters are filed under them.
+        // The lease's existing hashes stay first, because its waiters are indexed by them.
         let own = &mut lease.credential;
         let (other, legacy) = match (own.name, own.digest) {
             hashes if hashes == (name, digest) => (previous, [current_legacy, previous_legacy]),

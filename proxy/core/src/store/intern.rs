@@ -1,4 +1,5 @@
-//! Stores equal answers once. Directories have few ways to say "wrong password".
+//! Interns directory answers, so that equal answers are stored once. Directories use only a few different responses for
+//! an incorrect password.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ const MAX_VERDICTS_WITHOUT_TEXT: usize = 64;
 /// Length in bytes of the longest answer that is stored.
 const MAX_VERDICT_BYTES: usize = 4096;
 
-/// The names to which a directory has given an answer through this process.
+/// The bind names that have received an answer from a directory through this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Recipients {
     Unknown,
@@ -41,10 +42,10 @@ pub(super) struct Interner {
 
 impl Interner {
     /// Returns the shared copy of the answer to `name`, or the reason why it cannot be stored. A merged fact gives no
-    /// `name`, because it may be a copy under another hash of the same one.
+    /// `name`, because it may be a copy stored under another hash of the same name.
     ///
     /// A configured rule may match a text that differs for each name or each attempt. Once such texts have filled the
-    /// table, answers are stored without theirs, because a failure that is not remembered can lock its account.
+    /// table, answers are stored without their text, because a failure that is not cached can lock its account.
     pub(super) fn intern(
         &mut self,
         verdict: &Arc<Verdict>,
@@ -80,9 +81,10 @@ impl Interner {
         Some(Arc::clone(verdict))
     }
 
-    /// Returns an answer that fits and may be given to any name: the same one, in whatever order they came.
+    /// Returns a matching answer that may be sent to any name. The choice does not depend on the order in which the
+    /// answers arrived.
     ///
-    /// An unknown text that only Alice has got may contain her name, so Bob must not see it.
+    /// An unrecognized diagnostic message that only Alice has received may contain her name, so Bob must not see it.
     pub(super) fn find(&self, fits: impl Fn(&Verdict) -> bool) -> Option<Arc<Verdict>> {
         let general = self.verdicts.iter().filter(|(it, to)| **to == Recipients::Several || has_built_in_text(it));
         general.map(|(verdict, _)| verdict).filter(|verdict| fits(verdict)).min_by_key(|it| it.octets()).cloned()
@@ -111,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_is_bounded_and_forgets_what_no_entry_uses() {
+    fn the_table_is_bounded_and_drops_answers_that_no_entry_uses() {
         let mut interner = Interner::default();
         let numbered = |code, number: usize| Arc::new(verdict(code, number.to_string().as_bytes()));
         let mut held: Vec<_> = (0..MAX_VERDICTS).map(|it| interner.intern(&numbered(49, it), ALICE).unwrap()).collect();
@@ -127,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_text_is_given_to_others_only_after_two_names_have_got_it() {
+    fn an_unknown_message_is_reused_for_other_names_only_after_two_names_received_it() {
         let (mut interner, answer) = (Interner::default(), Arc::new(verdict(49, b"no")));
         for (name, is_general) in [(ALICE, false), (ALICE, false), (None, false), (BOB, true), (ALICE, true)] {
             interner.intern(&answer, name).unwrap();

@@ -197,7 +197,7 @@ pub struct PasswordTags {
 }
 
 impl PasswordTags {
-    /// Returns tags under which no bind finds the password, but which still differ from one password to the next.
+    /// Returns tags that no bind's password matches, but that still differ from one password to the next.
     pub(crate) fn unrecognizable(self) -> Self {
         Self { current: PasswordTag(!self.current.0), previous: None }
     }
@@ -241,12 +241,12 @@ impl Credential {
 pub struct NameKeys {
     pub current: NameKey,
     pub previous: Option<NameKey>,
-    /// The legacy hashes of the same two, as in [`Credential::legacy`].
+    /// The legacy hashes of the two keys above, as in [`Credential::legacy`].
     pub legacy: [Option<NameKey>; 2],
 }
 
 impl NameKeys {
-    /// Returns all of them, the current one first.
+    /// Returns all keys of the name, the current one first.
     pub fn all(self) -> impl Iterator<Item = NameKey> {
         std::iter::once(self.current).chain(self.previous).chain(self.legacy.into_iter().flatten())
     }
@@ -443,7 +443,7 @@ mod tests {
     }
 
     #[test]
-    fn spellings_of_one_dn_share_a_credential_and_passwords_are_exact() {
+    fn dn_spellings_hash_to_one_credential_but_passwords_must_match_exactly() {
         let keys = keys(1, None);
         let credential = keys.credential(LdapVersion::V3, b"uid=alice,dc=example", b"secret");
         assert_eq!(keys.credential(LdapVersion::V3, b"UID=Alice , DC=example", b"secret"), credential);
@@ -455,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn the_version_belongs_to_the_attempt_and_not_to_the_password() {
+    fn the_ldap_version_changes_the_attempt_digest_but_not_the_password_digest() {
         let keys = keys(1, None);
         for password in 0..100_u8 {
             let [old, new] =
@@ -477,7 +477,7 @@ mod tests {
     }
 
     #[test]
-    fn long_input_hashes_like_short_input() {
+    fn long_and_short_input_use_the_same_hash_function() {
         // Input below and above the inline limit must be hashed by the same function of (prefix, part).
         let key = [7; 32];
         for length in [0, 1, 128, 129, MAX_INLINE_BYTES - 4, MAX_INLINE_BYTES - 3, 5000] {
@@ -498,7 +498,7 @@ mod tests {
     }
 
     #[test]
-    fn exact_names_stay_apart_without_folding() {
+    fn different_spellings_of_a_name_hash_differently_without_folding() {
         let key = HashKey::from_bytes([1; 32]);
         let keys = Keys::new(&key, None, false);
         assert_ne!(keys.name_keys(b"CN=a"), keys.name_keys(b"cn=a"));

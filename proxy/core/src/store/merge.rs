@@ -98,7 +98,7 @@ impl NameFacts {
         self.ended_at(digest, sent).map_or(FailureStatus::Valid, FailureStatus::Ended)
     }
 
-    /// Returns when a purge of the name's other passwords ended such a failure.
+    /// Returns when a purge of the name's other passwords ended a failure of this digest.
     pub(super) fn ended_at(&self, digest: &Digest, sent: Tick) -> Option<Tick> {
         self.others_purged.tick().filter(|&tick| sent <= tick && digest.password() != self.others_except)
     }
@@ -108,13 +108,14 @@ impl NameFacts {
         if digest.password() == self.others_except { self.purged } else { self.purged.max(self.others_purged) }
     }
 
-    /// Returns the time of the last flush or password change. A purge that [`Self::join`] may have made of a displaced
-    /// fact does not count, or a third password would let a sprayed password pass, as only an administrator should.
+    /// Returns the time of the last flush or password change. A purge that [`Self::join`] may have created in place of
+    /// a displaced fact does not count. Otherwise, a third successful password would let a sprayed password through,
+    /// which only an administrator may allow.
     pub(super) fn flushed_at(&self) -> Option<Tick> {
         self.purged.tick().filter(|_| self.purged > self.others_purged.max(self.successes[1].at))
     }
 
-    /// Returns true if these facts differ from `before` only in a later login with the last good password.
+    /// Returns true if these facts differ from `before` only in a later login with the last known-good password.
     pub(super) fn only_refreshes(&self, before: &Self) -> bool {
         let [latest, earlier] = before.successes;
         let was_last_good = latest.at > before.last_good_ended.max(before.purged).max(before.others_purged);

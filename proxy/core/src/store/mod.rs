@@ -3,9 +3,10 @@
 //!
 //! Start with [`BindCache`]: [`BindCache::decide`] runs before a bind is forwarded, [`BindCache::settle`] when its
 //! outcome is known. [`rules`] says what a directory's answer means. The cache's [`Hasher`] turns names and passwords
-//! into hashes, and its [`Shards`] answer plain lookups, such as whether a password is a name's last good one.
+//! into hashes, and its [`Shards`] answer plain lookups, such as whether a password is a name's last known-good
+//! password.
 //!
-//! The cache goes by the name in the bind. What is known about an account under all of its names is in [`record`].
+//! The cache is keyed by the bind name. What is known about an account under all of its names is in [`record`].
 
 mod accepted;
 mod accounts;

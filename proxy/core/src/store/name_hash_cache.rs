@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_same_bytes_under_the_same_keys_are_remembered() {
+    fn a_cached_hash_is_reused_only_for_the_same_name_bytes_and_keys() {
         let mut name_hashes = NameHashCache::default();
         let computed = std::cell::Cell::new(0_u8);
         let mut ask = |name: &[u8], generation| {

@@ -1,4 +1,4 @@
-//! Stores the facts about names other than their failures: digests of good passwords, and the times of purges.
+//! Stores the facts about names other than their failures: digests of known-good passwords, and the times of purges.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -19,8 +19,8 @@ pub(super) const EXTRA_RETENTION: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug)]
 pub(super) struct NameEntry {
     pub(super) facts: NameFacts,
-    /// A later success of the last good password that peers were not told about. Gossiping every login would cost a
-    /// message for each.
+    /// A later success of the last known-good password that peers were not told about. Gossiping every login would cost
+    /// a message for each.
     unsent_success: EventTime,
 }
 
@@ -59,7 +59,7 @@ impl NameEntry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SuccessNews {
     Nothing,
-    /// Only a later time for the last good password.
+    /// Only a later time for the last known-good password.
     Refresh,
     Change,
 }
@@ -145,7 +145,7 @@ impl NameTable {
         self.get(name).map_or(FailureStatus::Valid, |known| known.status_of(digest, sent))
     }
 
-    /// Records that a password was valid at `now`. Repeated successes of the last good password are not worth
+    /// Records that a password was valid at `now`. Repeated successes of the last known-good password are not worth
     /// telling peers, unless `voids_failure` says that a failure was stored.
     pub(super) fn succeeded(
         &mut self,
@@ -186,7 +186,7 @@ impl NameTable {
         self.get(name).is_some_and(|known| known.facts.successes.iter().any(|good| good.digest == digest.password()))
     }
 
-    /// Returns when this password stopped being valid, if it was the last to be right for the name.
+    /// Returns when this password stopped being valid, if it was the name's most recent correct password.
     pub(super) fn good_until(&self, name: &NameKey, digest: &Digest) -> Option<Tick> {
         let known = self.get(name)?;
         if known.facts.successes[0].digest == digest.password() { known.facts.last_good_ended.tick() } else { None }
@@ -197,7 +197,7 @@ impl NameTable {
         self.get(name).is_some_and(|known| known.facts.successes[1].digest == digest.password())
     }
 
-    /// Returns whether this is the last good password of the name and was valid less than `time` ago.
+    /// Returns whether this is the last known-good password of the name and was valid less than `time` ago.
     pub(super) fn was_right_within(&self, name: &NameKey, digest: &Digest, time: Duration, now: Tick) -> bool {
         let last_good = self.get(name).and_then(NameEntry::last_good);
         last_good.is_some_and(|good| good.digest == digest.password() && good.at.within(time, now))
@@ -211,7 +211,7 @@ impl NameTable {
         })
     }
 
-    /// Records that the last good password failed in an attempt sent at `sent`.
+    /// Records that the last known-good password failed in an attempt sent at `sent`.
     pub(super) fn last_good_failed(&mut self, name: &NameKey, sent: Tick) {
         if let Some(known) = self.get_mut(name) {
             let facts = known.apply_unsent_success();
@@ -219,13 +219,13 @@ impl NameTable {
         }
     }
 
-    /// Returns whether the name has a good password, or had one less than `time` ago.
+    /// Returns whether the name has a known-good password, or had one less than `time` ago.
     pub(super) fn had_good_password_within(&self, name: &NameKey, time: Duration, now: Tick) -> bool {
         let is = |known: &NameEntry| known.last_good().is_some() || known.facts.last_good_ended.within(time, now);
         self.get(name).is_some_and(is)
     }
 
-    /// Returns whether the name has or had a good password.
+    /// Returns whether the name has or had a known-good password.
     pub(super) fn had_good_password(&self, name: &NameKey) -> bool {
         self.get(name).is_some_and(|known| known.facts.successes[0].at != EventTime::NEVER)
     }
@@ -235,12 +235,12 @@ impl NameTable {
         self.get(name).and_then(|known| known.facts.successes[0].at.max(known.unsent_success).tick())
     }
 
-    /// Returns the time of the last good password's latest success.
+    /// Returns the time of the last known-good password's latest success.
     pub(super) fn last_good_at(&self, name: &NameKey) -> Option<Tick> {
         self.get(name)?.last_good()?.at.tick()
     }
 
-    /// Records a purge of the name. After a password change, the last good password is not good any longer.
+    /// Records a purge of the name. After a password change, the last known-good password is no longer valid.
     pub(super) fn purged(&mut self, name: &NameKey, at: EventTime, password_changed: bool) {
         let Some(known) = self.get_or_insert(name) else {
             self.evicted_until = self.evicted_until.max(at);
@@ -258,7 +258,7 @@ impl NameTable {
         self.get(name)?.facts.purged.tick()
     }
 
-    /// Records a flush of everything. Last good passwords stay, because they are not failures.
+    /// Records a flush of everything. The last known-good passwords stay, because they are not failures.
     pub(super) fn purged_all(&mut self, at: EventTime) {
         self.flushed_all = self.flushed_all.max(at);
     }
@@ -267,14 +267,14 @@ impl NameTable {
         self.flushed_all
     }
 
-    /// Returns whether the name's other failures may be purged because its last good password failed. This is allowed
-    /// once per `ttl`. Otherwise a password that succeeds and fails alternately, as at replicas that disagree, would
-    /// give every old password a new attempt each time.
+    /// Returns whether the name's other failures may be purged because its last known-good password failed. This is
+    /// allowed once per `ttl`. Otherwise a password that succeeds and fails alternately, as at replicas that disagree,
+    /// would give every old password a new attempt each time.
     pub(super) fn may_purge_others(&self, name: &NameKey, ttl: Duration, now: Tick) -> bool {
         self.get(name).is_none_or(|known| !known.facts.others_purged.within(ttl, now))
     }
 
-    /// Records such a purge.
+    /// Records a purge of all of the name's passwords except one.
     pub(super) fn others_purged(&mut self, name: &NameKey, except: PasswordDigest, at: EventTime) {
         match self.get_or_insert(name) {
             Some(known) => known.apply_unsent_success().join_others(at, except),
@@ -287,7 +287,7 @@ impl NameTable {
         self.get(name).map(|known| known.facts)
     }
 
-    /// Returns all facts about the name for peers, including a success that was held back.
+    /// Returns all facts about the name for peers, including a success that has not been sent yet.
     pub(super) fn facts_to_replicate(&mut self, name: &NameKey) -> Option<NameFacts> {
         self.get_mut(name).map(|known| *known.apply_unsent_success())
     }
@@ -303,8 +303,7 @@ impl NameTable {
         let mut after = before;
         after.join(facts);
         if after.successes[0].digest != before.successes[0].digest {
-            // The success that was held back belongs to the password that was the latest so far. Add it before the
-            // merge.
+            // The unsent success belongs to the password that was the latest so far. Add it before the merge.
             after = *known.apply_unsent_success();
             after.join(facts);
         }
@@ -312,7 +311,7 @@ impl NameTable {
         Some(MergedNameFacts { before, after })
     }
 
-    /// Moves all purges by a jump of the clock that has ended at `now`, so that each keeps its age.
+    /// Shifts all purge times by a clock jump that ended at `now`, so that each purge keeps its age.
     pub(super) fn move_purges(&mut self, jump: Duration, now: Tick) {
         let raise = |past: &mut EventTime| {
             if let Some(tick) = past.tick() {
@@ -376,8 +375,8 @@ impl NameTable {
         slab.get_mut(slot)
     }
 
-    /// Evicts the least recently updated of the next names. Its facts may have voided failures, so from now on attempts
-    /// up to their time are void for all names.
+    /// Evicts the least recently updated of the next few names at the eviction hand. Its facts may have voided
+    /// failures, so from now on attempts up to their time are void for all names.
     fn evict(&mut self) {
         if let Some((at, slot)) = self.oldest() {
             self.evicted_until = self.evicted_until.max(at);
@@ -385,7 +384,8 @@ impl NameTable {
         }
     }
 
-    /// Makes room for a name that was last updated at `touched`. Returns false if none of the next names is older.
+    /// Makes room for a name that was last updated at `touched`. Returns false if none of the next few names at the
+    /// eviction hand is older.
     fn make_room_for(&mut self, touched: EventTime) -> bool {
         if self.slab.len() < self.quota {
             return true;
@@ -400,7 +400,7 @@ impl NameTable {
         }
     }
 
-    /// Returns the least recently updated of the next names.
+    /// Returns the least recently updated of the next few names at the eviction hand.
     fn oldest(&mut self) -> Option<(EventTime, u32)> {
         let oldest = self.eviction_hand.find_highest(&self.slab, |known| Reverse(known.updated_at()));
         oldest.map(|(Reverse(at), slot)| (at, slot))

@@ -1,4 +1,4 @@
-//! Tells the members apart in the facts that they write.
+//! Identifies the member that created a fact.
 
 /// A 20-bit node tag that orders stamps of the same millisecond.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -13,7 +13,7 @@ pub struct StorePolicy {
     pub ttl: Duration,
     /// Upper limit of the TTL, which doubles with each failure. Purges are remembered for the same time.
     pub max_ttl: Duration,
-    /// TTL of a failure that may soon be outdated, such as the first one of the last good password.
+    /// TTL of a failure that may soon be outdated, such as the first one of the last known-good password.
     pub first_ttl: Duration,
     pub servers: Servers,
     /// How far a purge reaches ahead of this node's clock. It must also cover attempts of peers whose clocks are ahead

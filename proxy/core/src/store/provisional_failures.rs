@@ -1,8 +1,8 @@
 //! Withdraws the failures that a server may have caused just by lacking the account.
 //!
-//! A new replica that is still empty refuses Alice's right password like a wrong one. If that stayed cached, she would
-//! be refused for a whole TTL, although the other servers know her. Such a server has no entry in which to count, so
-//! withdrawing its failures brings no account closer to a lock.
+//! A new replica that is still empty rejects Alice's correct password as if it were incorrect. If that failure stayed
+//! cached, she would be rejected for a whole TTL, although the other servers have her account. Such a server has no
+//! entry in which to count failures, so withdrawing them brings no account closer to a lockout.
 
 use std::sync::Arc;
 
@@ -109,7 +109,8 @@ impl ProvisionalFailures {
 }
 
 impl<W> BindCache<W> {
-    /// Ends the failures that `server` has caused without having their accounts, and the distrust that came of them.
+    /// Ends the failures that `server` caused because it lacked the accounts, and clears the suspect status that
+    /// resulted from them.
     #[must_use = "effects must be published"]
     pub fn withdraw_failures(
         &self,

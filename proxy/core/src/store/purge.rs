@@ -1,4 +1,4 @@
-//! The part of the cache that makes failures void: on request, or because a password was changed.
+//! Invalidates cached failures, on request or because a password was changed.
 
 use super::cache::BindCache;
 use super::effect::{PurgeCause, StoreEffect};
@@ -30,16 +30,16 @@ impl<W> BindCache<W> {
     /// Purges the failures of `name` after a successful password change or unlock, because any password may be valid
     /// now.
     ///
-    /// Unlike a flush, it renews neither the budget nor the allowance of guesses. A stranger can make a write seem to
-    /// succeed, as by giving it the message ID of an abandoned search, and would then have no limit.
+    /// Unlike a flush, this resets neither the failure budget nor the guess limit. An attacker can make a write appear
+    /// to succeed, for example by giving it the message ID of an abandoned search, and could then guess without limit.
     #[must_use = "effects must be published"]
     pub fn password_changed(&self, name: &[u8], now: Tick) -> Vec<StoreEffect> {
         self.purge_name(name, PurgeCause::PasswordChanged, now).effects
     }
 
-    /// Like [`Self::password_changed`], for a request that has really set a password. The account's good passwords end
-    /// even if its entry shows no change, or the soft lockout would go on sending the former one although its failure
-    /// could lock.
+    /// Like [`Self::password_changed`], for a request that has really set a password. The account's known-good
+    /// passwords are invalidated even if its entry shows no change. Otherwise, soft lockout would keep forwarding the
+    /// old password, although its failure could lock the account.
     #[must_use = "effects must be published"]
     pub fn password_set(&self, name: &[u8], now: Tick) -> Vec<StoreEffect> {
         let mut effects = self.password_changed(name, now);
@@ -73,8 +73,8 @@ impl<W> BindCache<W> {
         }
     }
 
-    /// Returns the last flush of this name, or of another name of its account. A write does not count, because a stranger
-    /// can forge its success.
+    /// Returns the last flush of this name, or of another name of its account. A write does not count, because an
+    /// attacker can forge its success.
     pub fn last_flush_of(&self, name: &[u8]) -> Option<Tick> {
         let name = self.hasher().name_key(name);
         let records = self.records.read();
@@ -83,10 +83,11 @@ impl<W> BindCache<W> {
         own.into_iter().chain(linked).filter_map(|record| record.failures_forgotten_at()).max()
     }
 
-    /// Ends one failure at all members. It keeps its level, and the other failures of its name stay.
+    /// Ends one failure at all members. The failure keeps its escalation level, and the other failures of its name
+    /// stay.
     #[must_use = "effects must be published"]
     pub(super) fn withdraw(&self, failure: FailureFact, now: Tick) -> Option<StoreEffect> {
-        // The replacement must win against the failure at every member, and lose against the next attempt.
+        // The replacement must take precedence over the failure at every member, but not over the next attempt.
         let stamp = Stamp::from_bits(failure.stamp.bits().saturating_add(1));
         let ended = Fact::Failure(FailureFact { stamp, expires: now, password_version: None, ..failure });
         self.merge(&ended, now).changed.then(|| StoreEffect::Derived(Box::new(ended)))
@@ -102,7 +103,7 @@ impl<W> BindCache<W> {
         flushed
     }
 
-    /// Purges the names, and all others of their accounts.
+    /// Purges the given names, and all other names of their accounts.
     pub(super) fn purge(&self, names: impl IntoIterator<Item = NameKey>, cause: PurgeCause, now: Tick) -> Flushed {
         let policy = self.policy.load();
         let until = now.after(policy.max_clock_skew);

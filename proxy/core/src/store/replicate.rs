@@ -100,8 +100,8 @@ impl<W> BindCache<W> {
         self.shards.lock(name).entries.fact(name, digest, max_ttl, now)
     }
 
-    /// Releases the binds that wait for an attempt made by a peer. The peer sends the facts from it separately, to
-    /// [`Self::merge`].
+    /// Releases the binds that wait for an attempt made by a peer. The peer sends the facts that result from the
+    /// attempt separately, to [`Self::merge`].
     pub fn conclude(&self, lease: Lease, conclusion: Conclusion, now: Tick) -> Settled<W> {
         let released = self.shards.release_waiters(&lease, &conclusion, now);
         Settled { class: None, conclusion, released, effects: Vec::new() }
@@ -116,7 +116,7 @@ impl<W> BindCache<W> {
         export
     }
 
-    /// Like [`Self::export`], with the failures that only this member may have.
+    /// Like [`Self::export`], but includes the failures that only this member may have.
     pub(super) fn export_with_blanks(&self, cursor: u64, limit: usize, now: Tick) -> Export {
         let max_ttl = self.policy.load().max_ttl;
         let mut facts = Vec::with_capacity(limit.min(1 << 16));
@@ -173,8 +173,8 @@ impl<W> BindCache<W> {
         found
     }
 
-    /// Like [`Self::on_leaves`], with only the fingerprints of each leaf. Beside an empty member, every leaf differs, and
-    /// a copy of the facts would need as much memory as the store.
+    /// Like [`Self::on_leaves`], with only the fingerprints of each leaf. Compared with an empty member, every leaf
+    /// differs, and a copy of the facts would need as much memory as the store.
     pub fn fingerprints(&self, leaves: &[u16], cut: Tick, now: Tick) -> HashMap<u16, Vec<u64>> {
         let mut found: HashMap<u16, Vec<u64>> = HashMap::new();
         self.each_on_leaves(leaves, cut, now, |leaf, fingerprint, _| found.entry(leaf).or_default().push(fingerprint));
@@ -194,9 +194,10 @@ impl<W> BindCache<W> {
     /// Adapts the store to a `jump` of the cluster clock that has ended at `now`. Returns the number of live failures that
     /// were dropped.
     ///
-    /// A stored time may be right, or too early by the jump. So failures are dropped, and each purge takes the later of its
-    /// two possible times. If it stayed, a flush that was made here just after a pause of the machine would miss the failures
-    /// of that pause. If it counted as made now, last week's `flush --all` would empty the cache of every member.
+    /// A stored time may be correct, or too early by the jump. So failures are dropped, and each purge takes the later
+    /// of its two possible times. If a purge kept its stored time, a flush that was made here just after a pause of the
+    /// machine would miss the failures of that pause. If a purge moved to the current time, last week's `flush --all`
+    /// would empty the cache of every member.
     pub fn after_clock_jump(&self, jump: Duration, now: Tick) -> usize {
         self.records.write().after_clock_jump();
         self.shards.after_clock_jump(jump, now)

@@ -1,8 +1,9 @@
 //! Carries purges, successes, and failures from one hashing key to the other while the key is rotated.
 //!
-//! Alice changes her password through a member that does not have the new key yet, so it purges her name under the old one
-//! only. Another member has remembered her new password as wrong under the new key, because she tried it too early. Only a
-//! bind shows that the two hashes belong to one name, and without this her right password would be refused until its TTL ends.
+//! Alice changes her password through a member that does not have the new key yet, so it purges her name under the old
+//! one only. Another member has cached her new password as known-bad under the new key, because she tried it too early.
+//! Only a bind shows that the two hashes belong to one name, and without this her correct password would be rejected
+//! until its TTL ends.
 
 use super::cache::BindCache;
 use super::effect::StoreEffect;
@@ -16,8 +17,8 @@ use crate::time::Tick;
 pub(super) type Hashes = (NameKey, Digest);
 
 impl<W> BindCache<W> {
-    /// Makes what voids this password's failure under one key void it under the other. Call it before a decision. Returns
-    /// what the other members must know.
+    /// Ensures that a fact that invalidates this password's failure under one hashing key also invalidates it under the
+    /// other key. Call it before a decision. Returns the effects to send to the other members.
     #[inline]
     #[must_use = "effects must be published"]
     pub fn align_keys(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
@@ -36,8 +37,8 @@ impl<W> BindCache<W> {
         effects
     }
 
-    /// Copies a flush or a password change even if this member has no failure that it voids. The owner of the name may have
-    /// one, and is sent the recent purges with each question.
+    /// Copies a flush or a password change even if this member has no failure that it voids. The name's coordinating
+    /// member may have one, and receives the recent purges with each request.
     #[must_use = "effects must be published"]
     fn copy_purge(&self, (from, _): Hashes, (to, _): Hashes, now: Tick) -> Option<StoreEffect> {
         let flushed_at = self.shards.lock(&from).names.replicated_facts(&from)?.flushed_at()?;

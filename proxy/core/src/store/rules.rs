@@ -11,7 +11,7 @@ use super::verdict::{APACHE_DS_REFUSAL, PolicyError, Verdict};
 /// The meaning of an answer for the cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VerdictClass {
-    /// The password is valid. Remove its failure and remember it as the last good one.
+    /// The password is valid. Remove its failure and remember it as the last known-good password.
     Success,
     /// The password is wrong. Record the failure.
     WrongPassword,
@@ -77,8 +77,9 @@ const GOOGLE_REFUSAL: &[u8] = b"Incorrect password";
 /// nothing. With 51f and 54f, a read-only controller says that it cannot reach the one that has the password. A member of
 /// Protected Users gets 52f for every simple bind, also with a wrong password.
 ///
-/// FreeIPA counts each refusal of an expired account. After a reset by the help desk, Alice's phone would lock her out
-/// unless those are remembered, although the right password gets the same answer in the end.
+/// FreeIPA counts each rejection of an expired account as a failure. After a reset by the help desk, Alice's phone
+/// would lock her out unless those rejections are cached. So they are cached, although the correct password eventually
+/// gets the same answer.
 ///
 /// The texts of the other directories are matched narrowly, because similar ones mean a locked or expired account.
 #[rustfmt::skip]
@@ -329,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restricted_account_gets_a_known_answer_that_says_nothing_about_its_password() {
+    fn the_answer_for_a_restricted_account_is_recognized_but_says_nothing_about_the_password() {
         for preset in [VerdictPreset::Auto, VerdictPreset::ActiveDirectory] {
             for data in ["52f", "568", "569", "70f", "710", "711"] {
                 assert_eq!(rules(preset).known_class(&ad(data)), Some(VerdictClass::NotAboutPassword), "{data}");
@@ -339,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bare_49_means_a_wrong_password() {
+    fn code_49_without_text_or_controls_means_an_incorrect_password() {
         for preset in
             [VerdictPreset::Auto, VerdictPreset::OpenLdap, VerdictPreset::DirectoryServer389, VerdictPreset::FreeIpa]
         {
@@ -370,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn the_refusals_of_an_expired_account_are_remembered_at_free_ipa_and_not_at_openldap() {
+    fn rejections_of_an_expired_account_are_cached_for_free_ipa_but_not_for_openldap() {
         let netscape = || control(b"2.16.840.1.113730.3.4.4", b"0");
         let two_logins_left = || control(oid::PASSWORD_POLICY, &[0x30, 5, 0xA0, 3, 0x81, 1, 2]);
         let none_left = control(oid::PASSWORD_POLICY, &[0x30, 8, 0xA0, 3, 0x81, 1, 0, 0x81, 1, 0]);
@@ -392,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_else_is_not_about_the_password() {
+    fn other_answers_are_classified_as_not_about_the_password() {
         // Texts from OpenLDAP 2.5, 389 DS 2.3 and Samba 4.17.
         let cases: [(u8, &[u8]); 12] = [
             (49, b"password expired!"),

@@ -29,7 +29,7 @@ pub enum Role {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Saved {
     pub facts: Vec<Fact>,
-    /// When they were saved, on the clock that has stamped them.
+    /// When the facts were saved, on the clock that timestamped them.
     pub at: Tick,
     /// The same moment on the host's clock.
     pub host_time: Tick,
@@ -44,7 +44,8 @@ pub struct SavedFile {
     /// The other facts. Each part is freed as soon as it is restored, so that the facts of a large site and the store
     /// do not need their memory at the same time.
     pub more: Vec<Vec<Fact>>,
-    /// The failures that a device was repeating. Their hits are not saved, so they would otherwise leave the disk.
+    /// The failures that a device was retrying. Their hit counts are not saved, so without this list they would be
+    /// dropped from the next state file.
     pub repeated: Vec<(NameKey, Digest)>,
 }
 
@@ -68,8 +69,8 @@ pub struct Restorable {
 }
 
 impl Saved {
-    /// Returns the time with which a member starts from this file. It goes on with the cluster's time of its last run, so
-    /// that members which restart together agree, whatever their hosts' clocks show.
+    /// Returns the initial cluster time of a member that starts from this file. The member continues the cluster time
+    /// of its last run, so that members that restart together agree, whatever their hosts' clocks show.
     pub fn first_time_of_member(&self, host_time: Tick) -> Tick {
         match self.by {
             Role::Member => self.clock_at(host_time),
@@ -89,7 +90,7 @@ impl Saved {
 }
 
 impl Restorable {
-    /// Notes that the clock of this process is set.
+    /// Adjusts for a change of this process's clock from `from` to `to`.
     pub(crate) fn follow_clock(&mut self, from: Tick, to: Tick) {
         self.ahead = self.ahead.saturating_add(difference(from, to));
     }
@@ -100,10 +101,11 @@ impl Restorable {
             // No other member has stamped these facts or has copies of them, so each simply keeps its age.
             return Shift { purges: ahead, others: ahead, latest_purge };
         }
-        // If the clocks differ, either the host's was set, and the stamps are right. Or the other members have begun a new
-        // time, and the ages are right. So a purge takes the later of its two possible times, and all else the earlier:
-        // whichever is true, no failure gets past the flush that has voided it. Mere drift moves no purge, which would
-        // void later failures at all members.
+        // If the clocks differ, there are two possible causes. Either the host's clock was set, and the timestamps are
+        // correct, or the other members have started a new cluster time, and the ages are correct. So a purge takes the
+        // later of its two possible times, and every other fact the earlier: in both cases, no failure survives the
+        // flush that invalidated it. Mere drift does not move a purge, because that would invalidate later failures at
+        // all members.
         let is_far_ahead = u64::try_from(ahead).is_ok_and(|ahead| Duration::from_millis(ahead) > MAX_CLOCK_JUMP);
         Shift { purges: if is_far_ahead { ahead } else { 0 }, others: ahead.min(0), latest_purge }
     }
@@ -141,8 +143,8 @@ impl<W> BindCache<W> {
             (policy.max_ttl, policy.max_clock_skew)
         };
         let shift = restorable.shift(role, now.after(max_clock_skew));
-        // The others may have flushed a name since, and forgotten that again. The TTLs have all ended, but a failure
-        // that is tied to a password version would be believed once more.
+        // Other members may have flushed a name since the file was saved, and that flush may have expired. All TTLs
+        // have ended by then, but a failure that is tied to a password version would take effect again.
         let is_too_old =
             role == Role::Member && now.since(shift.tick(restorable.file.saved.at)) >= max_ttl + EXTRA_RETENTION;
         let flushes = self.flushes_of_unknown_accounts(&restorable.file);
@@ -205,7 +207,7 @@ fn difference(from: Tick, to: Tick) -> i64 {
 struct Shift {
     purges: i64,
     others: i64,
-    /// A purge in the future would keep new failures from being remembered.
+    /// The upper bound for purge times. A purge in the future would keep new failures from being cached.
     latest_purge: Tick,
 }
 

@@ -97,8 +97,8 @@ impl<W> BindCache<W> {
             }
         };
         // A password change that passed through before a key rotation has purged the name under the old key only. The
-        // success of an attempt from before that change must not make the former password the last good one under the
-        // new key, so look for the purge under both.
+        // success of an attempt from before that change must not make the former password the last known-good password
+        // under the new key, so look for the purge under both.
         let is_purged = |(name, digest)| self.shards.lock(&name).names.is_closed(&name, &digest, lease.sent_at);
         let is_outdated = previous.is_some_and(|previous| is_purged(previous) || is_purged((name, digest)));
         let record = |name, digest| {
@@ -141,8 +141,8 @@ impl<W> BindCache<W> {
         let stamp = Stamp::new(lease.sent_at, self.origin());
         let short = class == VerdictClass::WrongPasswordShort;
         let is_distrusted = self.distrusts(upstream);
-        // A distrusted server may not have checked the password. Tied to an account that does not change, Alice's right
-        // one would be refused for a day.
+        // A suspect server may not have checked the password. If the failure were tied to a password version that does
+        // not change, Alice's correct password would be rejected for a day.
         let password_version = match retention.password_version() {
             _ if short => None,
             Some(version) if is_distrusted => Some(for_ttl(version)),
@@ -165,24 +165,25 @@ impl<W> BindCache<W> {
                 effects.push(StoreEffect::LastGoodEnded { name });
             }
         }
-        // A former or expired password and a used one-time code are refused for a good reason. They are no sign that the
-        // server's password backend is down, so they must not make us distrust it.
+        // A former or expired password and a used one-time code are rejected legitimately. They are no sign that the
+        // server's password backend is down, so they must not make the server suspect.
         let is_explained = lease.is_one_time || retention.is_explained_by_state() || verdict.has_no_grace_login();
         self.update_trust(upstream, (name, is_explained), &mut effects, ttls, now);
         effects
     }
 
-    /// Returns whether a directory server refuses so many good passwords that its refusals are suspected.
+    /// Returns whether a directory server is suspect, because it rejects too many known-good passwords.
     pub fn distrusts(&self, server: &str) -> bool {
         self.upstreams.is_distrusted(server)
     }
 
-    /// Forgets the trust in directory servers that are gone.
+    /// Drops the trust state of directory servers that were removed.
     pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
         self.upstreams.retain(is_kept);
     }
 
-    /// Updates the trust in the upstream after a refusal. That of a distrusted one begins or prolongs a suspicion.
+    /// Updates the upstream's trust state after a rejection. A rejection by a suspect server starts or extends the
+    /// period in which an outage is suspected.
     fn update_trust(
         &self,
         upstream: &Arc<str>,

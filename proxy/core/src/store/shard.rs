@@ -27,7 +27,7 @@ pub(super) const SWEEP_SLOTS_PER_LOCK: usize = 256;
 pub struct Merged {
     /// Whether the fact was new to this node.
     pub changed: bool,
-    /// Whether it was only a later login with the last good password.
+    /// Whether it was only a later login with the last known-good password.
     pub is_refresh: bool,
     /// Failures added or removed, for metrics and logs.
     pub effects: Vec<StoreEffect>,
@@ -48,11 +48,12 @@ pub(super) struct FromPreviousKey {
     level: Option<u8>,
     pub(super) last_good: bool,
     had_good_password: bool,
-    /// Whether the one purge of the other passwords that a TTL allows has happened under that key.
+    /// Whether the purge of the name's other passwords, which is allowed once per TTL, has happened under the previous
+    /// key.
     has_purged_others: bool,
-    /// Whether a purge or a success under that key voids the directory's answer.
+    /// Whether a purge or a success under the previous key voids the directory's answer.
     late: bool,
-    /// Whether another attempt has already recorded the failure under that key.
+    /// Whether another attempt has already recorded the failure under the previous key.
     is_live: bool,
 }
 
@@ -69,7 +70,7 @@ pub(super) struct NewFailure<'a> {
     pub(super) verdict: &'a Arc<Verdict>,
     /// Whether the failure gets the TTL of level 0, because it may soon be outdated.
     pub(super) short: bool,
-    /// Whether the server is distrusted, so that a password which fails for the first time gets a second try.
+    /// Whether the server is suspect, so that a password which fails for the first time gets a second attempt.
     pub(super) is_distrusted: bool,
     /// See [`crate::account::decide::Retention::AsIfUnknown`].
     pub(super) may_be_locked: bool,
@@ -90,7 +91,7 @@ pub(super) struct RecordedSuccess {
 impl RecordedSuccess {
     pub(super) const OUTDATED: Self = Self { removed: false, news: SuccessNews::Nothing };
 
-    /// Returns whether to tell peers.
+    /// Returns whether the success must be replicated to peers.
     pub(super) fn replicates(self) -> bool {
         self.news != SuccessNews::Nothing
     }
@@ -102,7 +103,7 @@ impl<W> Shard<W> {
     }
 
     /// Returns the stored answer, or lets the client wait for an identical attempt. Takes `waiter` only in the second
-    /// case. `holds` is that of [`Entries::answer`].
+    /// case. `holds` has the same meaning as in [`Entries::answer`].
     pub(super) fn join(
         &mut self,
         name: &NameKey,
@@ -130,9 +131,9 @@ impl<W> Shard<W> {
 
     /// Releases waiters after the success of `lease`. Each sends its own bind.
     ///
-    /// That includes the waiters of another identical attempt, because this success shows as much as that one would.
-    /// Otherwise every login of a busy service account would wait for half of another one. A success from before a purge
-    /// may be the last one of a former password, so it releases only its own waiters.
+    /// This includes the waiters of another identical attempt, because this success proves as much as that attempt's
+    /// would. Otherwise, every login of a busy service account would wait, on average, for half of another login. A
+    /// success from before a purge may be the last one of an old password, so it releases only its own waiters.
     #[must_use = "waiters stay parked until they are told"]
     pub(super) fn release_to_bind(&mut self, lease: &Lease, previous: PreviousKey, now: Tick) -> Vec<(W, Release)> {
         let Credential { name, digest, previous: _, legacy: _ } = &lease.credential;
@@ -141,7 +142,8 @@ impl<W> Shard<W> {
             && previous == PreviousKey::NotPurged
             && !self.names.is_closed(name, digest, lease.sent_at)
         {
-            // That attempt stays open. If the password has just been changed, later binds must share its failure.
+            // The other attempt stays open to new waiters. If the password has just been changed, later binds must
+            // share its failure.
             waiters.append(&mut other.waiters);
         }
         let forward = |(waiter, source)| {
@@ -189,12 +191,12 @@ impl<W> Shard<W> {
         }
         let last_good = !may_be_locked && (inherited.last_good || self.names.is_last_good(&name, &digest));
         // With several servers, Alice may have just changed her password at another one, and this one does not know the
-        // new password yet. So the first failure of a name that had a good password lately gets the short TTL.
+        // new password yet. So the first failure of a name that had a known-good password lately gets the short TTL.
         let may_be_new = ttls.servers == Servers::Several
             && (inherited.had_good_password || self.names.had_good_password_within(&name, ttls.ttl, now));
         let level = match stored.map(|stored| stored.level).max(inherited.level) {
-            // The last good password gets the short TTL too: the refusal may come from a lock or an outage that the
-            // answer does not show, and Alice would otherwise stay out long after it is over.
+            // The last known-good password gets the short TTL too. The rejection may be due to a lockout or an outage
+            // that the answer does not show, and Alice would otherwise be unable to log in long after it is over.
             _ if last_good => 0,
             Some(level) if short => level,
             Some(level) => level.saturating_add(1),
@@ -221,7 +223,8 @@ impl<W> Shard<W> {
         effects
     }
 
-    /// Gives the name's other passwords a new chance, because the last good one failed in an attempt sent at `sent`.
+    /// Gives the name's other passwords a new chance, because the last known-good password failed in an attempt sent at
+    /// `sent`.
     ///
     /// That failure is the sign of a change made elsewhere, and Alice may have tried her new password a moment too
     /// early. Failures of later attempts stay, because those reached the directory after the change.
@@ -283,7 +286,7 @@ impl<W> Shard<W> {
     ) -> RecordedSuccess {
         if self.names.is_closed(name, digest, sent) {
             // The password was changed after the attempt was sent, so this may be the last success of the old password.
-            // It must not become the last good one.
+            // It must not become the last known-good password.
             return RecordedSuccess::OUTDATED;
         }
         let password = digest.password();
@@ -316,7 +319,8 @@ impl<W> Shard<W> {
         now: Tick,
     ) -> FromPreviousKey {
         let stored = self.entries.stored(name, digest, wrong.ttls.max_ttl, now);
-        // A newer failure must stay even if it is live, because this one may come too late to take its place.
+        // Keep a newer stored failure even if it is live, because the current failure may arrive too late to replace
+        // it.
         let overtaken = stored.is_some_and(|stored| stored.stamp >= wrong.stamp);
         if overtaken || self.names.is_late(name, digest, sent_at) {
             return FromPreviousKey { late: true, ..FromPreviousKey::default() };
@@ -350,7 +354,7 @@ impl<W> Shard<W> {
         removed
     }
 
-    /// Does the same for all names.
+    /// Removes the failures of all names, and ignores the answers to attempts sent up to `until`.
     pub(super) fn purge_all(&mut self, until: EventTime) -> usize {
         self.names.purged_all(until);
         self.flights.close(None, |_, sent| until.covers(sent));

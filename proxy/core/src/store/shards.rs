@@ -19,7 +19,7 @@ use crate::time::Tick;
 const MAX_SHARDS: usize = 64;
 /// Minimum number of entries per shard.
 const MIN_ENTRIES_PER_SHARD: usize = 64;
-/// Time for which a successful password counts as valid without asking the owner of the name.
+/// Time for which a successful password counts as valid without asking the name's coordinating member.
 const RECENT_SUCCESS: Duration = Duration::from_secs(1);
 
 /// Fill level of the store, and counters since its creation.
@@ -47,8 +47,8 @@ pub struct Stats {
     pub leases_lost: u64,
 }
 
-/// What is known about each name: its failures, good passwords, purges and attempts in flight. The names are spread
-/// over several locks, and no method holds two of them at once.
+/// What is known about each name: its failures, known-good passwords, purges and attempts in flight. The names are
+/// spread over several locks, and no method holds two of them at once.
 pub struct Shards<W>(Box<[Mutex<Shard<W>>]>);
 
 impl<W> Shards<W> {
@@ -111,19 +111,19 @@ impl<W> Shards<W> {
         self.lock(name).names.had_good_password(name)
     }
 
-    /// Returns whether the credential is the last good one of its name, and succeeded again at this node within the last
-    /// second.
+    /// Returns whether the credential is the last known-good password of its name, and succeeded again at this node
+    /// within the last second.
     ///
-    /// Such a bind does not ask the owner of the name. Otherwise an account that logs in all the time would wait for
-    /// itself. An older success, or one that all nodes were told of, is not enough: the password may have changed since,
-    /// and every node would try it once.
+    /// Such a bind does not ask the name's coordinating member. Otherwise an account that logs in all the time would
+    /// wait for itself. An older success, or one that all nodes were told of, is not enough: the password may have
+    /// changed since, and every node would try it once.
     pub fn has_just_succeeded_again(&self, credential: &Credential, now: Tick) -> bool {
         let Credential { name, digest, previous, legacy: _ } = *credential;
         let was = |(name, digest)| self.lock(&name).names.was_right_again_within(&name, &digest, RECENT_SUCCESS, now);
         was((name, digest)) || previous.is_some_and(was)
     }
 
-    /// Returns whether the credential is the last good one of its name and succeeded less than `time` ago.
+    /// Returns whether the credential is the last known-good password of its name and succeeded less than `time` ago.
     pub fn has_succeeded_within(&self, credential: &Credential, time: Duration, now: Tick) -> bool {
         let Credential { name, digest, previous, legacy: _ } = *credential;
         let was = |(name, digest)| self.lock(&name).names.was_right_within(&name, &digest, time, now);
@@ -268,7 +268,7 @@ impl<W> Shards<W> {
         }
     }
 
-    /// Returns all figures but `verdicts`, which the cache counts.
+    /// Returns all statistics except `verdicts`, which the cache counts.
     pub(super) fn stats(&self) -> Stats {
         let mut stats = Stats::default();
         for shard in &self.0 {

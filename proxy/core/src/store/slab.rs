@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slots_are_stable_and_used_again() {
+    fn slot_numbers_are_stable_and_free_slots_are_reused() {
         let mut slab = Slab::new();
         let slots: Vec<u32> = (0..1000).map(|value| slab.insert(value)).collect();
         assert_eq!(slab.len(), 1000);

@@ -6,18 +6,19 @@ use std::num::NonZeroU32;
 
 /// A client's network address, or "local" for Unix sockets, and the application that its listener belongs to.
 ///
-/// Only [`Self::tag`] goes by the application. Quotas and logs go by the address.
+/// Only [`Self::tag`] uses the application. Quotas and logs use the address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub struct Source {
     address: Option<IpAddr>,
     application: Option<ApplicationId>,
 }
 
-/// Stands for a client's application. Without one, it stands for its address, or for its IPv6 /64.
+/// Identifies a client's application or, if it has none, its address or its IPv6 /64.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SourceTag(pub u32);
 
-/// Stands for the name of one of `applications`. The hash has no key, so a stop outlasts a rotation of the hashing key.
+/// Identifies one of `applications` by a hash of its name. The hash has no key, so a block survives a rotation of the
+/// hashing key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct ApplicationId(NonZeroU32);
 
@@ -112,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ipv6_network_is_one_source_for_quotas_only() {
+    fn addresses_in_one_ipv6_network_share_a_quota_but_are_distinct_sources() {
         let [one, neighbour, other] = ["2001:db8:1:2::5", "2001:db8:1:2:ffff::1", "2001:db8:1:3::5"].map(source);
         assert_ne!(one, neighbour);
         assert_eq!(one.bucket(1024), neighbour.bucket(1024));
@@ -123,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tag_goes_by_the_application_and_the_quota_by_the_address() {
+    fn the_tag_depends_on_the_application_and_the_quota_on_the_address() {
         let [webmail, wiki] = ["Webmail", "Wiki"].map(|name| Some(ApplicationId::of(name)));
         let address = source("10.0.0.1");
         let pod = address.with_application(webmail);
@@ -136,9 +137,9 @@ mod tests {
         assert_eq!(pod.to_string(), "10.0.0.1");
     }
 
-    /// State files hold it. The BLAKE3 hash of "abc" begins with 6437b3ac.
+    /// State files contain this address, so it must not change. The BLAKE3 hash of "abc" begins with 6437b3ac.
     #[test]
-    fn the_address_that_stands_for_a_name_never_changes() {
+    fn the_placeholder_address_of_an_application_name_never_changes() {
         assert_eq!(ApplicationId::of("abc").address().to_string(), "ff00:0:6437:b3ac::");
     }
 

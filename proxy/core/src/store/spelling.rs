@@ -6,10 +6,12 @@ use bindproxy_codec::name::FoldedName;
 
 /// The forms in which a name is hashed.
 pub(super) struct Spelling<'a> {
-    /// The same for names that every directory takes for one account. A failure is repeated only to this form.
+    /// The form that is identical for names that every directory treats as one account. A cached failure applies only
+    /// to this form.
     pub(super) certain: Cow<'a, [u8]>,
-    /// Without surplus spaces, if it has any. Directories disagree about them, so a failure with them may be that of an
-    /// unknown name with the right password. A flush or a new password still has to reach it.
+    /// The form without surplus spaces, if the name has any. Directories treat such spaces differently, so a failure
+    /// under that name may mean an unknown name with the correct password. A flush or a new password must still clear
+    /// that failure.
     pub(super) likely: Option<Vec<u8>>,
     /// As [`FoldedName`] leaves it, if that is not the only form. The legacy hash is made from it.
     pub(super) ascii_folded: Option<&'a [u8]>,
@@ -55,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn case_is_folded_where_it_is_beyond_doubt() {
+    fn only_letters_with_an_unambiguous_case_mapping_are_folded() {
         assert_eq!(forms("UID=JÜRGEN ŁŽ ΣΩ ЖЁ Ệ"), ("uid=jürgen łž σω жё ệ".to_owned(), None));
         assert_eq!(forms("uid=J\\C3\\9CRGEN").0, "uid=jürgen");
         for kept in ["İ", "ı", "ß", "ẞ", "\u{212A}", "Ⴀ"] {
@@ -64,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn surplus_spaces_make_a_second_form() {
+    fn a_name_with_surplus_spaces_gets_a_second_form_without_them() {
         assert_eq!(forms("cn=Ann  Lee"), ("cn=ann  lee".to_owned(), Some("cn=ann lee".to_owned())));
         assert_eq!(forms(" ann@corp ").1.as_deref(), Some("ann@corp"));
         assert_eq!(forms("cn=Ann Lee, dc=corp").1, None);

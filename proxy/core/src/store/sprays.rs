@@ -1,4 +1,5 @@
-//! Finds the passwords that fail for many accounts, and the accounts that have them.
+//! Detects passwords that fail for many accounts (password spraying), and the accounts for which such a password is
+//! correct.
 //!
 //! Passwords that are still being counted and sprayed ones have a table each, so that a flood of random passwords cannot
 //! displace a sprayed one. All times are of the process's own clock: nothing here is shared with other members.
@@ -22,8 +23,8 @@ const MAX_SPRAYED: usize = 1024;
 const MAX_HITS: usize = 1024;
 /// The names for which a sprayed password was refused are kept in two generations of this size.
 const REFUSED_NAMES_PER_GENERATION: usize = 7_000;
-/// The most events that wait for the audit output. Those about newly sprayed passwords take at most [`MAX_SPRAYED`]
-/// places, so that there is always room for hits.
+/// The maximum number of events that wait for the audit output. Those about newly sprayed passwords take at most
+/// [`MAX_SPRAYED`] places, so that there is always room for hits.
 const MAX_EVENTS: usize = 8_192;
 const MAX_NAME_BYTES: usize = 512;
 
@@ -52,7 +53,7 @@ impl ObservedBind<'_> {
 /// What a bind has shown about its password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SprayEvidence {
-    /// It is no password of this account, or of this name if the account is not known.
+    /// The password is incorrect for this account, or for this name if the account is not known.
     Guess(Option<AccountId>),
     Right,
 }
@@ -60,13 +61,13 @@ pub enum SprayEvidence {
 /// A sprayed password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spray {
-    /// Stands for the password in all output. The first one is 1.
+    /// Identifies the password in all output. Numbering starts at 1.
     pub number: u64,
-    /// The accounts for which it was tried. An estimate, which ends at about 16,000.
+    /// The estimated number of accounts for which the password was tried. The estimate saturates at about 16,000.
     pub names: u32,
-    /// Binds that were refused because it is sprayed.
+    /// Binds that were rejected because the password is sprayed.
     pub refused: u64,
-    /// Of the latest bind.
+    /// The source of the latest bind.
     pub source: Source,
     pub first: ProcessTick,
     pub last: ProcessTick,
@@ -89,7 +90,7 @@ pub struct Hit {
 /// An event for the audit output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SprayEvent {
-    /// With the listener of the bind that made it a sprayed password.
+    /// A password was classified as sprayed. Includes the listener of the bind that triggered this.
     Sprayed(Spray, Arc<str>),
     Hit(Hit),
 }
@@ -98,7 +99,7 @@ pub enum SprayEvent {
 struct CountedPassword {
     hash: PasswordHash,
     last: ProcessTick,
-    /// The bits of each account, and the second of its latest failure.
+    /// For each account, its 32-bit hash and the time of its latest failure in seconds.
     accounts: Vec<(u32, u32)>,
 }
 
@@ -114,7 +115,7 @@ impl Sprayed {
         let (word, bit) = (&mut self.accounts[(account % BITS / 64) as usize], 1 << (account % 64));
         if *word & bit == 0 {
             *word |= bit;
-            // Linear counting.
+            // Estimate the number of accounts with the linear counting algorithm.
             let free = f64::from(self.accounts.iter().map(|word| word.count_zeros()).sum::<u32>()).max(0.8);
             self.spray.names = self.spray.names.max((f64::from(BITS) * (f64::from(BITS) / free).ln()).round() as u32);
         }
@@ -125,7 +126,7 @@ impl Sprayed {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Insertion {
     Enough,
-    /// Another password was forgotten before its time.
+    /// Another password was evicted before it expired.
     Evicted,
 }
 
@@ -139,7 +140,7 @@ pub struct Sprays {
     /// The latest bind with any sprayed password.
     latest: Option<ProcessTick>,
     hits: HashMap<(NameKey, Source), Hit>,
-    /// The second of the latest refusal by the short hash of the name: the newer names, then the older ones.
+    /// Maps the short hash of a name to the time of its latest rejection in seconds. The newer generation comes first.
     refused: [HashMap<u32, u32>; 2],
     events: Vec<SprayEvent>,
     lost_events: u64,

@@ -1,4 +1,4 @@
-//! The time in which a distrusted server's failures are suspected, and the pace of their extra tries.
+//! Tracks the period in which a suspect server's failures may be due to an outage, and paces their extra tries.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -10,12 +10,12 @@ use crate::time::Tick;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Suspicion {
-    /// One TTL before the distrust began, because a small site takes a while to show an outage.
+    /// One TTL before the server became suspect, because an outage takes a while to become visible at a small site.
     since: Tick,
-    /// The same, but not before the end of the last outage.
+    /// Like `since`, but not before the end of the last outage.
     first_failures_since: Tick,
-    /// One TTL after the last failure of a distrusted server ends. The suspicion outlasts the distrust: after the repair,
-    /// people who have missed the outage may end that before any of its victims has logged in.
+    /// One TTL after the last failure from a suspect server ends. This period outlasts the server's suspect status:
+    /// after the repair, logins by unaffected users may clear that status before any affected user has logged in.
     until: Tick,
     /// The extra tries become rarer from this time on.
     began: Tick,
@@ -47,9 +47,10 @@ pub(super) struct Suspects {
 }
 
 impl Suspicion {
-    /// Returns true if the password may have failed for the first time in this outage. `good_until` is when it did, if it
-    /// was right before; otherwise its level tells. A phone that has been failing since yesterday is no suspect. Nor is
-    /// one that was withdrawn twice, so a backend that comes and goes cannot make it lock its account.
+    /// Returns true if the password may have failed for the first time in this outage. `good_until` is the time of its
+    /// first failure, if it was correct before; otherwise its level decides. A phone that has been failing since
+    /// yesterday is not covered. Nor is a failure that was withdrawn twice, so a flapping backend cannot make a phone
+    /// lock its account.
     pub(super) fn covers(&self, failure: &FailureFact, good_until: Option<Tick>, ttls: &Ttls, now: Tick) -> bool {
         let attempts = ttls.attempts_within(failure.level, failure.stamp.at(), Some(now.since(self.since)), now);
         good_until >= Some(self.first_failures_since) || attempts >= u32::from(failure.level.max(1))
@@ -59,8 +60,8 @@ impl Suspicion {
         now >= self.next_try
     }
 
-    /// Notes an extra try. With pauses that grow by a quarter, twenty people have enough tries for a whole
-    /// TTL, and the wait after the repair stays short beside the outage itself.
+    /// Records an extra try. With pauses that grow by a quarter each time, twenty users provide enough tries for a
+    /// whole TTL, and the wait after the repair stays short compared with the outage.
     fn note_try(&mut self, at: Tick, ttls: &Ttls) {
         self.next_try = self.next_try.max(at.after(ttls.first_ttl.max(at.since(self.began) / 4)));
     }
@@ -84,7 +85,7 @@ impl Suspects {
         self.change(now, |state| state.suspicion)
     }
 
-    /// Notes that a distrusted server has caused a failure that lasts until `expires`.
+    /// Notes that a suspect server has caused a failure that lasts until `expires`.
     pub(super) fn note_failure(&self, was_last_good: bool, expires: Tick, ttls: &Ttls, now: Tick) {
         let since = Tick(now.0.saturating_sub(Tick(0).after(ttls.ttl).0));
         let next_try = now.after(ttls.first_ttl);
@@ -94,8 +95,8 @@ impl Suspects {
                 Suspicion { since, first_failures_since, until: now, began: now, last_good_refused: now, next_try };
             let suspicion = state.suspicion.get_or_insert(new);
             if was_last_good {
-                // Three phones can keep a quiet server distrusted for days. A real outage must not inherit the long
-                // pauses that their extra tries have reached by then.
+                // Three phones can keep a quiet server suspect for days. A real outage must not inherit the long pauses
+                // that their extra tries have reached by then.
                 if now.since(suspicion.last_good_refused) >= ttls.ttl {
                     (suspicion.began, suspicion.next_try) = (now, next_try);
                 }

@@ -71,7 +71,7 @@ pub(super) fn leaf_of_record(record_key: RecordKey) -> u16 {
     leaf_of(&NameKey(record_key.octets()))
 }
 
-/// Selects the facts that every node still has if it ever received them.
+/// Selects, for comparison, the facts that every node still has if it ever received them.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Selection {
     /// Facts from later attempts may still be on their way to the peer.
@@ -85,7 +85,7 @@ impl Selection {
         stamp.at() <= self.cut && expires > self.now.after(ENDS_SOON)
     }
 
-    /// Leaves out the passwords that were held back, because they are many and matter only for a moment.
+    /// Leaves out the throttled passwords, because they are many and matter only for a moment.
     pub(super) fn has_event(&self, AccountEvent { at, kind }: &AccountEvent) -> bool {
         let stays = kind.never_expires() || self.now.after(FORGOTTEN_SOON) < at.after(EVENT_RETENTION);
         *at <= self.cut && stays && !kind.is_held_back()
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn fingerprints_of_neighbours_differ_and_so_do_their_differences() {
+    fn similar_facts_have_distinct_fingerprints_and_distinct_fingerprint_differences() {
         // Consecutive numbers in place of hashes are the worst possible input.
         let (mut seen, mut steps, mut bits) = (HashSet::new(), HashSet::new(), [0_u32; 64]);
         let mut before = 0;

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use super::key::NameKey;
 use crate::time::Tick;
 
-/// This many rejected names are no coincidence.
+/// The number of rejected names from which an outage is assumed.
 pub(super) const OUTAGE_NAMES: usize = 3;
 /// Time within which the names must be rejected.
 pub(super) const OUTAGE_WINDOW: Duration = Duration::from_secs(60);
@@ -37,12 +37,12 @@ struct RecentResult {
 
 /// The recent results of one upstream.
 ///
-/// It becomes distrusted when it rejected known good passwords of at least [`OUTAGE_NAMES`] names within a minute, and accepted
-/// passwords of no more names than that:
+/// The upstream becomes suspect when it has rejected known-good passwords of at least [`OUTAGE_NAMES`] names within a
+/// minute, and has not accepted passwords of more names than it rejected:
 /// * Names are counted, not binds. A device that retries all the time is one name. So is a service that binds before
 ///   every login with a password that the directory stores itself.
-/// * A name counts once for each good password. An old device that keeps failing after its owner changed the password
-///   can neither cause nor prolong the distrust.
+/// * A name counts once for each known-good password. An old device that keeps failing after the user changed the
+///   password can neither cause nor prolong the suspect status.
 /// * A password that [ends with a code](ends_with_code) does not count, because it is right only once.
 /// * On a day on which many passwords change, most people still log in and outnumber the rejected ones. Expired
 ///   passwords do not count, because directories report them as expired.
@@ -50,8 +50,8 @@ struct RecentResult {
 ///   minute. Three people might change their passwords in the same minute, and none of them log in with the new one.
 ///   That costs each of their old devices one extra try.
 ///
-/// The distrust has no time limit, so that the failures of an outage at night are still suspected in the morning. It ends
-/// when the accepted names outnumber the rejected ones, or fewer than [`OUTAGE_NAMES`] rejected names are left.
+/// The suspect status has no time limit, so that the failures of an outage at night are still suspected in the morning.
+/// It ends when the accepted names outnumber the rejected ones, or fewer than [`OUTAGE_NAMES`] rejected names are left.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Trust {
     distrusted: bool,
@@ -76,7 +76,7 @@ impl Trust {
         Some(TrustChange::Trusted)
     }
 
-    /// Records that the upstream rejected a password of the name that was known to be good.
+    /// Records that the upstream rejected a known-good password of the name.
     pub(super) fn refused_good_password(&mut self, name: NameKey, now: Tick) -> Option<TrustChange> {
         self.add_result(RecentResult { name, at: now, refused: true });
         if self.distrusted || !self.refuses_many() {
@@ -109,8 +109,8 @@ impl Trust {
     }
 }
 
-/// Returns whether a password ends as those do that have a one-time code appended: with six digits (RFC 4226), or with
-/// the 44 letters of a YubiKey.
+/// Returns whether a password seems to have a one-time code appended: six digits (RFC 4226), or the 44 letters of a
+/// YubiKey.
 pub(super) fn ends_with_code(password: &[u8]) -> bool {
     let ends_with =
         |count, is_part: fn(&u8) -> bool| password.len() >= count && password.iter().rev().take(count).all(is_part);
@@ -157,7 +157,7 @@ mod tests {
         Tick(1_000_000 + seconds * 1000)
     }
 
-    /// Feeds results to `trust` and returns the time at which the upstream first became distrusted.
+    /// Feeds results to `trust` and returns the time at which the upstream first became suspect.
     fn distrusted_at(trust: &mut Trust, events: impl IntoIterator<Item = (u64, u32, bool)>) -> Option<u64> {
         let mut distrusted_at = None;
         for (at, who, refused) in events {
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn three_refused_names_of_a_small_site_cause_distrust() {
+    fn three_rejected_names_at_a_small_site_make_the_server_suspect() {
         // Eight people whose devices log in every few minutes, and two services whose binds always succeed.
         let mut trust = Trust::default();
         let logins = (0..8).map(|who| (who * 20, who as u32, false));
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_far_apart_cause_no_distrust() {
+    fn rejections_far_apart_do_not_make_the_server_suspect() {
         let mut trust = Trust::default();
         assert_eq!(distrusted_at(&mut trust, (0..100).map(|who| (who * 31, who as u32, true))), None);
     }
@@ -208,7 +208,7 @@ mod tests {
     /// Within one morning everyone's password is changed elsewhere, and an old device of each person fails. Each person
     /// also logs in about every five minutes with the new password.
     #[test]
-    fn a_morning_of_changed_passwords_causes_no_distrust() {
+    fn a_morning_of_password_changes_does_not_make_the_server_suspect() {
         for people in [5, 20, 200, 5_000_u32] {
             let mut trust = Trust::default();
             // A multiplicative hash, so that events do not come at even intervals.
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn distrust_lasts_over_a_quiet_night_and_ends_when_people_log_in() {
+    fn a_server_stays_suspect_over_a_quiet_night_until_users_log_in() {
         let mut trust = Trust::default();
         assert!(distrusted_at(&mut trust, (0..5).map(|who| (who, who as u32, true))).is_some());
         let morning = 10 * 3600;

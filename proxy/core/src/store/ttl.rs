@@ -1,4 +1,4 @@
-//! Calculates how long a failure is remembered.
+//! Calculates how long a failure is cached.
 
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ impl Ttls {
                 break;
             }
             attempts += 1;
-            // The attempt before was made when the previous level's TTL had passed.
+            // The previous attempt was made at least the previous level's TTL earlier.
             at = Tick(at.0.saturating_sub(Tick(0).after(self.of_level(level - 1)).0));
         }
         attempts
@@ -106,14 +106,14 @@ mod tests {
     }
 
     #[test]
-    fn attempts_within_a_window_follow_from_the_level() {
+    fn the_number_of_attempts_within_a_window_is_derived_from_the_escalation_level() {
         let [ttl, max_ttl, first_ttl] = [900, 86_400, 10].map(Duration::from_secs);
         let ttls = Ttls { ttl, max_ttl, first_ttl, servers: Servers::One };
         let within = |level, minutes: Option<u64>| {
             let window = minutes.map(|minutes| Duration::from_secs(minutes * 60));
             ttls.attempts_within(level, Tick(1_000_000_000), window, Tick(1_000_060_000))
         };
-        // The latest was a minute ago, the one before at least 15, 30 and 60 minutes earlier.
+        // The latest attempt was a minute ago. The earlier ones were at least 15, 30, and 60 minutes apart.
         assert_eq!([0, 1, 2, 3, 4].map(|level| within(level, Some(30))), [1, 1, 2, 1, 1]);
         assert_eq!([3, 4].map(|level| within(level, Some(70))), [3, 2]);
         assert_eq!([within(2, None), within(1, Some(0))], [2, 0]);

@@ -1,7 +1,7 @@
-//! Follows the attempts to set a password whose result the proxy has not seen.
+//! Tracks password changes whose result the proxy has not seen.
 //!
 //! Alice sets a new password through the proxy, and the connection breaks before the answer. The directory may carry
-//! the change out at any moment. If she tries the new password just before that, it would be cached as wrong for a
+//! the change out at any moment. If she tries the new password just before that, it would be cached as known-bad for a
 //! whole TTL. So for a while, its failures are ended early.
 
 use std::collections::VecDeque;
@@ -20,7 +20,7 @@ const MAX_CHANGES: usize = 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UnknownChange {
     name: NameKey,
-    /// `None` if the request has only a hash of it, or leaves the choice to the directory.
+    /// The new password. `None` if the request contains only its hash, or lets the directory generate it.
     password: Option<PasswordDigest>,
 }
 
@@ -46,8 +46,8 @@ impl UnknownChange {
 
     /// Returns true if this failure may be of the new password.
     ///
-    /// If the request does not reveal it, every password that has failed once gets one more attempt, except a former
-    /// one. More than that, and the old passwords on Alice's devices would lock her account.
+    /// If the request does not reveal the new password, every password that has failed once gets one more attempt,
+    /// except a former password. With more attempts, the old passwords on Alice's devices would lock her account.
     fn may_set<W>(&self, cache: &BindCache<W>, failure: &FailureFact) -> bool {
         match self.password {
             Some(password) => failure.digest.password() == password,
@@ -57,7 +57,7 @@ impl UnknownChange {
 }
 
 impl UnknownChanges {
-    /// Begins to follow a change, and ends what is remembered against its password.
+    /// Starts tracking a change, and ends the cached failures of its new password.
     #[must_use = "effects must be published"]
     pub fn add<W>(&mut self, cache: &BindCache<W>, change: UnknownChange, now: Tick) -> Vec<StoreEffect> {
         self.0.retain(|(other, _)| *other != change);

@@ -11,7 +11,7 @@ const NETSCAPE_PASSWORD_EXPIRED: &[u8] = b"2.16.840.1.113730.3.4.4";
 
 /// How ApacheDS begins its answer to a wrong password.
 pub(super) const APACHE_DS_REFUSAL: &[u8] = b"INVALID_CREDENTIALS: Bind failed: ERR_229 ";
-/// The name of the bind follows, as the client wrote it.
+/// The text that precedes the bind name, which ApacheDS repeats as the client wrote it.
 const APACHE_DS_BEFORE_NAME: &[u8] = b"INVALID_CREDENTIALS: Bind failed: ERR_229 Cannot authenticate user ";
 
 /// FreeIPA's answer to every password of an account that has no grace login left.
@@ -52,12 +52,12 @@ pub struct Verdict {
     controls_end: u32,
     code: u32,
     password_expired_control: bool,
-    /// Set if the name of the bind belongs at the end of the diagnosticMessage.
+    /// True if the bind name was removed from the end of the diagnosticMessage and must be appended for a reply.
     lacks_name: bool,
 }
 
 impl Verdict {
-    /// Returns the shortest way to say that name or password are wrong.
+    /// Returns a minimal invalidCredentials answer.
     pub fn invalid_credentials() -> Self {
         let bytes: Box<[u8]> = Box::new([0x61, 7, 0x0A, 1, 49, 4, 0, 4, 0]);
         let end = narrow(bytes.len());
@@ -110,9 +110,9 @@ impl Verdict {
         })
     }
 
-    /// Returns this rejection, marked as that of a server which may lack the account. It keeps the password from the
-    /// directory like any other, but no client is told that its password is incorrect. As a control, the mark reaches the
-    /// other members and the state file.
+    /// Returns this rejection, marked as coming from a server that may lack the account. Like any cached rejection, it
+    /// keeps the password from reaching the directory, but no client is told that its password is incorrect. The mark
+    /// is an LDAP control, so it reaches the other members and the state file.
     #[must_use]
     pub fn unconfirmed(&self) -> Self {
         let (before, after) = self.bytes.split_at(self.controls_end as usize);
@@ -372,7 +372,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_replay_is_the_same_message_under_another_id() {
+    fn a_replayed_answer_differs_from_the_original_only_in_its_message_id() {
         let original = build::bind_response(3, 49, "80090308: data 52e, v1db1");
         let peek = frame::peek(&original, 1000).unwrap().unwrap();
         let verdict = Verdict::from_response(&original, &peek).unwrap();
@@ -456,7 +456,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_mark_of_an_unconfirmed_rejection_reaches_other_members() {
+    fn an_unconfirmed_rejection_stays_marked_when_sent_to_other_members() {
         let plain = Verdict::invalid_credentials();
         let received = Verdict::from_octets(plain.unconfirmed().octets()).unwrap();
         assert_eq!([plain.is_unconfirmed(), received.is_unconfirmed()], [false, true]);

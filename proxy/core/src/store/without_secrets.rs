@@ -29,7 +29,8 @@ impl<W> BindCache<W> {
         Saved { facts: part.facts.into_iter().filter_map(reduce).collect(), ..part }
     }
 
-    /// Returns true if a failure has become repeated since the last call, so that the state file lacks it.
+    /// Returns true if a device has started to repeat a cached failure since the last call, so that the state file must
+    /// be rewritten to include it.
     pub fn take_new_repeats(&self) -> bool {
         (0..self.shards.count()).filter(|shard| self.shards.lock_at(*shard).entries.take_new_repeat()).count() > 0
     }
@@ -46,7 +47,8 @@ impl<W> BindCache<W> {
         is_repeated && !(is_last_login && self.may_still_be_correct(failure))
     }
 
-    /// Returns true if the password of the name's last login may only have met an outage of the password backend.
+    /// Returns true if the password of the name's last login may have failed only because the password backend was
+    /// down.
     fn may_still_be_correct(&self, failure: &FailureFact) -> bool {
         let record = self.record_key_of(failure.name).map(|record_key| self.record(record_key));
         match record.and_then(|record| record.version_of_last_success()) {
@@ -64,7 +66,8 @@ impl<W> BindCache<W> {
         let record = self.record(record_key);
         let is_before_login = record.last_success() > Some(event.at);
         match event.kind {
-            // A login restarts the count of guesses. Without a trace of it, the earlier guesses would count again.
+            // A login resets the guess count. If the saved facts omitted the login entirely, the earlier guesses would
+            // count again.
             EventKind::Succeeded { .. } => record.guess_counts().next().map(|_| EventKind::CounterReset),
             EventKind::HeldBack { .. } => None,
             EventKind::Failed(_) | EventKind::Changed(_) | EventKind::HoldBegan { .. } if is_before_login => None,
@@ -72,7 +75,7 @@ impl<W> BindCache<W> {
                 let presented = PresentedPassword { password: blank, ..failed.presented };
                 Some(EventKind::Failed(FailedAttempt { presented, ..failed }))
             }
-            // The lowest tag, so that the original wins when the two events meet.
+            // Use the lowest tag, so that the original event takes precedence over this copy in a merge.
             EventKind::Guesses(count) => {
                 Some(EventKind::Guesses(GuessCount { last_password: PasswordTag(0), ..count }))
             }
@@ -92,7 +95,7 @@ impl<W> BindCache<W> {
 
 /// Returns the facts that void failures, which may still be in the file of a member that is down.
 fn purges_of(facts: &NameFacts) -> Option<NameFacts> {
-    // Without its exception, the purge must end before the attempt that it spares.
+    // The exempted password is not saved, so the saved purge must end before the attempt that it exempts.
     let others_purged = match facts.others_purged.tick() {
         Some(at) if facts.others_except != PasswordDigest::NONE => EventTime::before(at),
         Some(_) | None => facts.others_purged,
@@ -100,7 +103,7 @@ fn purges_of(facts: &NameFacts) -> Option<NameFacts> {
     let nothing = NameFacts::nothing(facts.name);
     let purges = match facts.flushed_at() {
         Some(_) => NameFacts { purged: facts.purged, ..nothing },
-        // On its own, a purge that stands in for displaced facts would pass for a flush.
+        // On its own, a purge that replaces displaced facts would be mistaken for a flush.
         None => NameFacts { others_purged: others_purged.max(facts.purged), ..nothing },
     };
     (purges != nothing).then_some(purges)

@@ -14,7 +14,7 @@ fn fail_from(world: &mut World, name: &str, password: &str, source: Source) {
 }
 
 #[test]
-fn the_store_never_holds_more_than_its_bound() {
+fn the_store_never_exceeds_its_capacity() {
     for capacity in [1_u32, 7, 64, 100, 1000, 5000] {
         let mut world = World::with_capacity(capacity);
         for number in 0..3 * capacity {
@@ -33,7 +33,7 @@ fn random_names_do_not_evict_entries_with_hits() {
     let mut world = World::with_capacity(4096);
     world.fail("cn=alice", "stale");
     for number in 0..40_000_u32 {
-        // From everywhere, so that no quota of a source helps.
+        // Use many sources, so that the per-source quota does not apply.
         fail_from(&mut world, &format!("cn=spray{number}"), "p", host(number));
         if number % 500 == 0 {
             assert_eq!(world.fail("cn=alice", "stale"), AnsweredBy::Cache, "after {number}");
@@ -47,7 +47,7 @@ fn a_source_over_its_quota_has_its_own_entries_evicted() {
     for number in 0..1000 {
         fail_from(&mut world, &format!("cn=user{number}"), "p", host(number));
     }
-    // None of those has had a hit yet. Now one machine tries 20,000 names.
+    // None of these entries has had a hit yet. Now one host tries 20,000 names.
     for number in 0..20_000 {
         fail_from(&mut world, &format!("cn=spray{number}"), "p", host(99_999));
     }
@@ -58,7 +58,7 @@ fn a_source_over_its_quota_has_its_own_entries_evicted() {
 }
 
 #[test]
-fn a_name_has_at_most_sixteen_entries_and_keeps_those_that_answer() {
+fn a_name_has_at_most_sixteen_entries_and_keeps_those_with_hits() {
     let mut world = World::new();
     world.fail("cn=a", "phone");
     assert_eq!(world.fail("cn=a", "phone"), AnsweredBy::Cache);
@@ -79,7 +79,7 @@ fn a_name_has_at_most_sixteen_entries_and_keeps_those_that_answer() {
 }
 
 #[test]
-fn name_facts_are_bounded_and_evicted_ones_still_void_failures() {
+fn name_facts_are_bounded_and_still_invalidate_failures_after_eviction() {
     let mut world = World::with_capacity(64);
     let late = world.lead("cn=a", "p");
     world.tick();
@@ -93,7 +93,7 @@ fn name_facts_are_bounded_and_evicted_ones_still_void_failures() {
 }
 
 #[test]
-fn last_good_digests_do_not_push_out_entries() {
+fn known_good_passwords_do_not_evict_cached_failures() {
     let mut world = World::with_capacity(64);
     for number in 0..60 {
         world.fail(&format!("cn={number}"), "p");
@@ -148,7 +148,7 @@ fn sweeping_shrinks_the_store_to_a_lowered_limit() {
 }
 
 #[test]
-fn a_store_without_room_still_lets_identical_attempts_wait() {
+fn a_store_without_capacity_still_coalesces_identical_attempts() {
     let mut world = World::with_capacity(0);
     let lease = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -162,7 +162,7 @@ fn a_store_without_room_still_lets_identical_attempts_wait() {
 }
 
 #[test]
-fn too_many_different_answers_lose_their_text_and_too_long_ones_are_not_kept() {
+fn excess_answers_are_cached_without_text_and_oversized_answers_are_not_cached() {
     let policy = bindproxy_core::store::StorePolicy {
         rules: bindproxy_core::store::VerdictRules::new(&bindproxy_config::Verdicts {
             preset: bindproxy_config::VerdictPreset::Auto,
@@ -188,7 +188,7 @@ fn too_many_different_answers_lose_their_text_and_too_long_ones_are_not_kept() {
     for number in 0..1024 {
         assert_eq!(reason(&mut world, &format!("cn={number}"), &format!("no {number}")), None);
     }
-    // Further answers are remembered without their text, and share one place.
+    // Further answers are cached without their text, and share one slot.
     assert_eq!(reason(&mut world, "cn=w", "one more"), None);
     assert_eq!(reason(&mut world, "cn=v", "and another"), None);
     assert_eq!(reason(&mut world, "cn=x", "no 5"), None);
@@ -200,7 +200,7 @@ fn too_many_different_answers_lose_their_text_and_too_long_ones_are_not_kept() {
 }
 
 #[test]
-fn explain_tells_what_is_known_and_finds_the_short_form() {
+fn explain_reports_the_cached_state_of_a_name_or_its_short_hash() {
     let mut world = World::new();
     assert_eq!(world.cache.explain(NameQuery::Name(b"cn=a"), world.now), None);
     world.succeed("cn=a", "good");

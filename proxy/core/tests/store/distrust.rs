@@ -24,9 +24,9 @@ fn a_password_that_may_be_new_first_gets_the_short_ttl() {
     assert_eq!(world.ttl_after_failure("cn=b", "new"), TTL, "nobody knows a good one of this name");
 }
 
-/// After a change, an old device often binds before its owner does.
+/// After a change, an old device often binds before the user does.
 #[test]
-fn the_short_ttl_also_follows_a_failed_good_password_or_a_change() {
+fn the_short_ttl_also_applies_after_the_known_good_password_fails_or_is_changed() {
     let mut world = two_servers();
     world.succeed("cn=a", "old");
     world.fail("cn=a", "old");
@@ -63,7 +63,7 @@ fn ttl(effects: &[StoreEffect]) -> Option<u64> {
 const NAMES: [&str; 4] = ["cn=a", "cn=b", "cn=c", "cn=d"];
 
 #[test]
-fn an_upstream_that_refuses_everybody_is_distrusted() {
+fn an_upstream_that_rejects_every_user_becomes_suspect() {
     let mut world = World::new();
     for name in NAMES {
         bind_at(&mut world, "dc1", name, "right", 0);
@@ -74,7 +74,7 @@ fn an_upstream_that_refuses_everybody_is_distrusted() {
             .contains(&StoreEffect::UpstreamDistrusted { upstream: "dc1".into() })
     });
     assert_eq!(became_distrusted, [false, false, true]);
-    // From now on every password gets a second try there. The other upstream is trusted as before.
+    // From now on, every password gets a second attempt at the suspect upstream. The other upstream is still trusted.
     for expected in [FIRST_TTL, TTL] {
         assert_eq!(ttl(&bind_at(&mut world, "dc1", "cn=d", "next", 49)), Some(expected));
         world.pass(FIRST_TTL);
@@ -88,7 +88,7 @@ fn an_upstream_that_refuses_everybody_is_distrusted() {
 
 /// One old device for each of many people, who log in with their new passwords.
 #[test]
-fn old_devices_alone_do_not_make_an_upstream_distrusted() {
+fn devices_with_old_passwords_alone_do_not_make_an_upstream_suspect() {
     let mut world = World::new();
     for round in 0..20 {
         for name in NAMES {

@@ -4,7 +4,7 @@ use bindproxy_core::store::{Decision, LdapVersion, Role, StoreEffect};
 
 use super::world::{TTL, WRONG, World};
 
-/// Members that gossip at once, and people whose last good password is `right`.
+/// Members that gossip without delay, and users whose last known-good password is `right`.
 struct Site {
     members: Vec<World>,
     /// How often the directory has refused each person.
@@ -54,7 +54,7 @@ impl Site {
         self.members.iter_mut().for_each(|member| member.pass(seconds as u64));
     }
 
-    /// Everybody tries once, and 10 s pass. Returns how many have got in.
+    /// Every user tries once, and 10 s pass. Returns how many have logged in.
     fn round(&mut self, is_accepted: impl Fn(usize) -> bool) -> usize {
         let logins =
             (0..self.failures.len()).filter(|&person| self.log_in(person, "right", is_accepted(person))).count();
@@ -77,7 +77,7 @@ impl Site {
         }
     }
 
-    /// Returns the seconds from the repair until everybody gets in.
+    /// Returns the seconds from the repair until every user can log in.
     fn time_to_recover(&mut self) -> usize {
         (0..1_000).position(|_| self.round(|_| true) == self.failures.len()).unwrap() * 10
     }
@@ -95,11 +95,12 @@ fn no_phone_causes_more_than_three_failures_in_ten_minutes() {
 }
 
 #[test]
-fn a_phone_that_has_come_late_gets_another_extra_try_but_is_never_two_attempts_ahead_of_its_ttls() {
+fn a_phone_that_retries_late_gets_at_most_one_attempt_more_than_its_ttls_allow() {
     let mut site = Site::new(1, 3);
     site.round(|_| false);
     site.pass(TTL as usize - 30);
-    // Its second try is late, so the extra try after it comes no earlier than its TTLs would have allowed a third attempt.
+    // The phone's second attempt is late, so its extra try comes no earlier than its TTLs would have allowed a third
+    // attempt.
     site.refuse_all_for(TTL as usize);
     assert_eq!(
         site.failures.iter().max(),
@@ -120,7 +121,7 @@ fn three_members_grant_no_more_extra_tries_than_one() {
 }
 
 #[test]
-fn twenty_people_are_back_within_a_minute_of_an_outage_of_up_to_three_minutes() {
+fn twenty_users_can_log_in_within_a_minute_after_an_outage_of_up_to_three_minutes() {
     for members in [1, 3] {
         for outage in (10..=180).step_by(10) {
             let mut site = Site::new(members, 20);
@@ -132,7 +133,7 @@ fn twenty_people_are_back_within_a_minute_of_an_outage_of_up_to_three_minutes() 
 }
 
 #[test]
-fn an_outage_that_outlasts_several_ttls_ends_within_a_quarter_of_its_length() {
+fn recovery_from_an_outage_of_several_ttls_takes_at_most_a_quarter_of_its_length() {
     for outage in [1_000, 3_000, 7_000] {
         let mut site = Site::new(3, 40);
         site.refuse_all_for(outage);
@@ -142,14 +143,14 @@ fn an_outage_that_outlasts_several_ttls_ends_within_a_quarter_of_its_length() {
 }
 
 #[test]
-fn at_a_very_small_site_a_long_outage_lasts_until_the_first_ttl_ends() {
+fn a_very_small_site_recovers_from_a_long_outage_when_the_first_ttl_ends() {
     let mut site = Site::new(1, 3);
     site.refuse_all_for(600);
     assert!((600..2 * TTL as usize).contains(&site.time_to_recover()));
 }
 
 #[test]
-fn a_recovery_also_ends_failures_of_unknown_passwords_but_not_those_of_a_phone_from_before() {
+fn a_recovery_ends_failures_of_unknown_passwords_but_not_failures_from_before_the_outage() {
     let mut site = Site::new(1, 20);
     for _ in 0..2 {
         site.log_in(0, "old", false);
@@ -164,7 +165,7 @@ fn a_recovery_also_ends_failures_of_unknown_passwords_but_not_those_of_a_phone_f
 }
 
 #[test]
-fn a_backend_that_comes_and_goes_gives_a_phone_one_more_try_and_not_one_each_time() {
+fn a_flapping_backend_gives_a_phone_only_one_additional_attempt_in_total() {
     let mut site = Site::new(1, 20);
     for _ in 0..8 {
         site.refuse_all_for(20);
@@ -174,7 +175,7 @@ fn a_backend_that_comes_and_goes_gives_a_phone_one_more_try_and_not_one_each_tim
 }
 
 #[test]
-fn an_outage_does_not_inherit_the_long_pauses_of_an_earlier_suspicion() {
+fn extra_tries_in_a_new_outage_do_not_inherit_the_backoff_of_an_earlier_suspected_outage() {
     let mut site = Site::new(1, 23);
     for _ in 0..360 {
         (0..3).for_each(|phone| _ = site.log_in(phone, "right", false));
@@ -197,7 +198,7 @@ fn a_restart_after_the_repair_does_not_prolong_an_outage() {
 }
 
 #[test]
-fn restarts_give_no_phone_more_than_three_failures() {
+fn restarts_do_not_let_a_phone_cause_more_than_three_failures() {
     for members in [1, 3] {
         for phones in [3, 6, 200] {
             let mut site = Site::new(members, phones);
@@ -227,7 +228,7 @@ fn restarts_after_a_recovery_give_old_passwords_no_further_try() {
 }
 
 #[test]
-fn a_restart_suspects_no_outage_for_two_old_passwords_or_for_some_that_began_minutes_apart() {
+fn a_restart_suspects_no_outage_if_only_two_passwords_failed_or_they_failed_minutes_apart() {
     for (phones, gap) in [(2, 0), (6, 40)] {
         let mut site = Site::new(1, phones);
         for person in 0..phones {

@@ -31,9 +31,9 @@ fn an_answer_about_the_password_or_the_account_goes_to_all_waiters() {
     }
 }
 
-/// "Busy" was said to one client, and says nothing about the next.
+/// A "busy" answer applies to one client, and says nothing about the next.
 #[test]
-fn after_an_answer_that_is_not_about_the_password_only_the_next_waiter_is_sent() {
+fn an_answer_unrelated_to_the_password_releases_only_the_next_waiter() {
     for (code, text) in [(51, ""), (53, "no"), (2, "historical protocol version requested, use LDAPv3 instead")] {
         let mut world = World::new();
         let mut lease = world.lead("cn=a", "p");
@@ -55,9 +55,9 @@ fn after_an_answer_that_is_not_about_the_password_only_the_next_waiter_is_sent()
     }
 }
 
-/// Binds that wait at another member must fare as those that wait here.
+/// Binds that wait at another member must get the same outcome as those that wait at this one.
 #[test]
-fn the_conclusion_releases_others_as_the_verdict_does() {
+fn a_conclusion_from_a_peer_releases_waiters_like_a_local_answer() {
     for (code, text) in [(0, ""), (49, WRONG), (49, MUST_CHANGE), (49, LOCKED), (51, "")] {
         let mut world = World::new();
         let released_by = |world: &mut World, settle: &dyn Fn(&mut World, Lease) -> Settled<u64>| {
@@ -78,7 +78,7 @@ fn the_conclusion_releases_others_as_the_verdict_does() {
 }
 
 #[test]
-fn the_two_versions_of_ldap_do_not_wait_for_each_other() {
+fn ldapv2_and_ldapv3_binds_do_not_wait_for_each_other() {
     let mut world = World::new();
     let new = world.lead("cn=a", "p");
     let Decision::Lead(old) = world.decide_in(LdapVersion::V2, "cn=a", "p", host(1)) else { panic!("it is another") };
@@ -151,7 +151,7 @@ fn a_success_from_before_a_purge_does_not_release_later_binds() {
 }
 
 #[test]
-fn after_a_fault_only_the_next_waiter_is_sent() {
+fn after_a_fault_only_the_next_waiter_is_forwarded() {
     let mut world = World::new();
     let mut lease = world.lead("cn=a", "p");
     for number in 2..5 {
@@ -171,7 +171,7 @@ fn after_a_fault_only_the_next_waiter_is_sent() {
         assert_eq!((lease.source(), lease.sent_at()), (host(waiter as u32 + 1), now));
         assert_eq!(world.fail("cn=a", &format!("other {waiter}")), AnsweredBy::Upstream, "others are not concerned");
     }
-    // Newcomers wait for the one that was promoted, too.
+    // New binds also wait for the waiter that was promoted.
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
     assert_eq!(released(world.answer(lease, 49, WRONG)).0.len(), 2);
     assert_eq!(world.fail("cn=a", "p"), AnsweredBy::Cache);
@@ -233,7 +233,7 @@ fn two_attempts_released_by_a_purge_count_as_one_failure() {
 }
 
 #[test]
-fn a_lease_that_is_never_settled_does_not_park_its_credential_for_ever() {
+fn a_lease_that_is_never_settled_does_not_block_identical_binds_forever() {
     let mut world = World::new();
     let lost = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));

@@ -101,7 +101,7 @@ fn a_change_under_another_spelling_ends_the_stored_failure_too() {
 }
 
 #[test]
-fn a_copy_is_made_once_and_is_no_second_failure() {
+fn a_failure_is_copied_to_its_legacy_hash_once_and_is_not_counted_twice() {
     let name = NAMES[0];
     let mut world = restored(World::new(), name);
     for password in ["right", "next"] {

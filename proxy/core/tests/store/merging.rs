@@ -14,7 +14,7 @@ use proptest::prelude::{Just, Strategy, TestCaseError, any, prop, prop_assert, p
 use super::world::{FIRST_TTL, MAX_TTL, TTL, WRONG, answered, host, policy, verdict};
 
 const NOW: Tick = Tick(200_000_000);
-/// Everything happens in these milliseconds before now, so that ties are frequent.
+/// All generated events fall within this many milliseconds before now, so that ties are frequent.
 const SPAN: u64 = 12;
 
 pub(super) fn name(number: u8) -> NameKey {
@@ -72,7 +72,7 @@ fn name_facts() -> impl Strategy<Value = Fact> {
             Fact::Name(NameFacts {
                 name: name(number),
                 successes,
-                // Rarer than the rest, because there is nothing left to look at after one.
+                // Generate purges less often than other facts, because a purge leaves nothing to compare.
                 purged: past(purged.filter(|at| at % 3 == 0)),
                 last_good_ended: past(ended),
                 others_purged: past(others),
@@ -165,7 +165,7 @@ fn same(one: &BindCache<u64>, other: &BindCache<u64>, now: Tick) -> Result<(), T
 
 proptest! {
     #[test]
-    fn order_and_repetition_do_not_matter((facts, shuffled) in facts_in_two_orders()) {
+    fn merging_facts_gives_the_same_store_in_any_order_and_with_duplicates((facts, shuffled) in facts_in_two_orders()) {
         let cache = merged(&facts);
         same(&cache, &merged(&shuffled), NOW)?;
         for fact in &shuffled {
@@ -194,8 +194,8 @@ proptest! {
             } else if let Some(stored) = stored {
                 prop_assert!(stored.expires <= NOW);
             } else {
-                // The failure can be missing only because a fact about the name has voided it, or the purge that a
-                // merge makes of facts for which it has no room.
+                // The failure may be missing only if it was invalidated by a fact about the name, or by the purge that
+                // replaces facts for which a merge has no room.
                 let names = facts.iter().any(|fact| !matches!(fact, Fact::Failure(_)));
                 prop_assert!(names, "{:?} is lost", fact);
             }
@@ -253,7 +253,7 @@ enum Step {
     Changed {
         at: usize,
     },
-    /// One of the facts on its way arrives; any of them, so they overtake each other.
+    /// Delivers any one of the facts in transit, so that facts can be reordered.
     Deliver {
         which: usize,
         again: bool,
@@ -280,7 +280,7 @@ fn a_step() -> impl Strategy<Value = Step> {
 struct Pair {
     caches: [BindCache<u64>; 2],
     now: Tick,
-    /// What each member was told or said itself.
+    /// The facts that each member has received or created.
     known: [Vec<Fact>; 2],
     on_the_way: Vec<(usize, Fact)>,
     in_flight: Vec<(usize, Lease)>,
@@ -393,7 +393,7 @@ fn all_on_leaves(cache: &BindCache<u64>, now: Tick) -> Vec<(u16, u64, Fact)> {
 
 proptest! {
     #[test]
-    fn two_members_never_answer_with_a_voided_failure_and_agree_in_the_end(
+    fn two_members_never_answer_from_an_invalidated_failure_and_eventually_converge(
         steps in prop::collection::vec(a_step(), 1..150),
     ) {
         let mut pair = Pair::new();
@@ -424,7 +424,7 @@ mod slow {
     proptest! {
         #[test]
         #[ignore = "make test-slow"]
-        fn leaves_hold_what_the_tree_sums(
+        fn the_facts_listed_for_a_leaf_add_up_to_its_sum_in_the_tree(
             facts in prop::collection::vec(a_fact(), 1..24), cut in 0..SPAN, leaf in 0..3_u8,
         ) {
             let cache = merged(&facts);
@@ -435,7 +435,7 @@ mod slow {
             for (leaf, fingerprint, fact) in cache.on_leaves(&all, cut, NOW) {
                 let sum = sums.entry(leaf).or_default();
                 *sum = sum.wrapping_add(fingerprint);
-                // Another cache with this fact alone sums the same.
+                // A cache that holds only this fact has the same leaf sum.
                 prop_assert_eq!(merged(std::slice::from_ref(&fact)).tree(cut, NOW).leaf(leaf), fingerprint);
             }
             for leaf in all {

@@ -89,7 +89,7 @@ struct Model {
     entries: HashMap<Pair, ModelEntry>,
     last_good: HashMap<usize, usize>,
     purged: HashMap<usize, u64>,
-    /// Up to when attempts are outdated, but for those with the password that failed then.
+    /// For each name, the time up to which attempts are outdated, and the failed password that is exempt from this.
     others_purged: HashMap<usize, (u64, usize)>,
     /// The last two different passwords that succeeded, and when.
     succeeded: HashMap<usize, Vec<(usize, u64)>>,
@@ -136,7 +136,7 @@ impl Model {
                 if let Some((at, except)) = last
                     && except != password
                 {
-                    // Only one exception is remembered.
+                    // The store keeps only one exempt password, so purge the whole name.
                     self.purge_until(name, at);
                 }
                 self.others_purged.insert(name, (sent, password));
@@ -174,7 +174,7 @@ impl Model {
             let recent = now < earlier + TTL * 1000;
             let purged = self.purged.get(&name).is_some_and(|&at| at >= earlier);
             if !voids && recent && !purged {
-                // More than two in use at once.
+                // More than two passwords are in use at once, so the third is not recorded.
                 return;
             }
         }
@@ -191,7 +191,7 @@ impl Model {
         self.succeeded.insert(name, all);
     }
 
-    /// The facts about a name expire too, unless it has a good password.
+    /// The facts about a name expire too, unless it has a known-good password.
     fn sweep(&mut self, now: u64) {
         for name in 0..2 {
             let succeeded = self.succeeded.get(&name).and_then(|all| all.first()).map(|&(_, at)| at);
@@ -268,7 +268,7 @@ impl Run {
         match self.world.decide(&text(pair.0), &text(pair.1)) {
             Decision::Answer(_) => prop_assert!(refused, "{pair:?} is refused"),
             Decision::Wait => {
-                // An attempt that went on after a fault, in the tick of a purge, may be joined too.
+                // A bind may also join an attempt that was resumed after a fault in the same tick as a purge.
                 prop_assert!(!refused);
                 prop_assert!(self.in_flight.iter().any(|(other, lease)| *other == pair && lease.is_shared()));
                 let waiter = self.world.last_waiter();

@@ -1,4 +1,4 @@
-//! Folding of names: what is one name, what stays apart, and that nothing else ever merges.
+//! Name folding: which spellings count as one name, and that different names are never merged.
 
 use bindproxy_codec::name::FoldedName;
 use proptest::prelude::{Just, Strategy, any, prop, prop_assert, prop_assert_eq, prop_oneof, proptest};
@@ -12,7 +12,7 @@ fn same(one: &str, other: &str) -> bool {
 }
 
 #[test]
-fn spellings_of_one_dn_fold_alike() {
+fn spellings_of_one_dn_fold_to_the_same_name() {
     let plain = "uid=alice,ou=people,dc=example,dc=org";
     for other in [
         "UID=Alice,OU=People,DC=Example,DC=Org",
@@ -37,7 +37,7 @@ fn spellings_of_one_dn_fold_alike() {
 }
 
 #[test]
-fn spellings_on_which_directories_disagree_stay_apart() {
+fn spellings_that_directories_treat_differently_are_not_folded_together() {
     let plain = "uid=alice,dc=org";
     for other in [
         "userid=alice,dc=org",
@@ -66,7 +66,7 @@ fn spellings_on_which_directories_disagree_stay_apart() {
 }
 
 #[test]
-fn a_name_that_is_no_dn_is_folded_in_case_only() {
+fn a_name_that_is_not_a_dn_is_only_case_folded() {
     assert!(same("EXAMPLE\\Alice", "example\\ALICE"));
     assert!(same("Alice@Example.test", "alice@example.test"));
     assert!(same("<GUID=9E37>", "<guid=9e37>"));
@@ -86,10 +86,10 @@ fn long_names_fold_like_short_ones() {
         let value = "V".repeat(length);
         assert_eq!(fold(format!("CN={value} , O=X")), format!("cn={},o=x", value.to_lowercase()).into_bytes());
         assert_eq!(fold(format!("{value}@X")), format!("{}@x", value.to_lowercase()).into_bytes());
-        // Folding fails at the very end, after the stack buffer was left.
+        // Folding fails at the very end of the name, after the output has outgrown the stack buffer.
         assert_eq!(fold(format!("CN={value} , O=X;")), format!("cn={} , o=x;", value.to_lowercase()).into_bytes());
         assert_eq!(fold(format!("cn={value}+a=b")), format!("a=b+cn={}", value.to_lowercase()).into_bytes());
-        // Spaces that are taken away again where the buffer spills.
+        // Trailing spaces are trimmed at the point where the output outgrows the stack buffer.
         assert_eq!(
             fold(format!("cn={}{}", "x".repeat(240), " ".repeat(length))),
             format!("cn={}", "x".repeat(240)).into_bytes()
@@ -104,7 +104,7 @@ fn attribute_type() -> impl Strategy<Value = String> {
     prop_oneof![Just("cn".to_owned()), Just("uid".to_owned()), Just("x-y".to_owned()), Just("2.5.4.3".to_owned())]
 }
 
-/// Values made of what is special in DNs.
+/// Generates values from the characters that are special in DNs.
 fn value() -> impl Strategy<Value = Vec<u8>> {
     let byte = prop_oneof![
         Just(b' '),
@@ -177,7 +177,7 @@ fn flip_case(byte: u8) -> u8 {
     if byte.is_ascii_uppercase() { byte.to_ascii_lowercase() } else { byte.to_ascii_uppercase() }
 }
 
-/// What two spellings of one name have in common, by the letter of the rules.
+/// The reference implementation of folding: it applies the rules literally.
 fn reference(dn: &Dn) -> Dn {
     let mut dn: Dn = dn
         .iter()
@@ -201,7 +201,7 @@ proptest! {
     }
 
     #[test]
-    fn every_spelling_of_a_dn_is_one_name(dn in dn(), one: Vec<u8>, other: Vec<u8>) {
+    fn every_spelling_of_a_dn_folds_to_the_same_name(dn in dn(), one: Vec<u8>, other: Vec<u8>) {
         let (one, other) = (write(&dn, &one), write(&dn, &other));
         prop_assert_eq!(fold(&one), fold(&other), "{:?} {:?}", one.escape_ascii().to_string(), other.escape_ascii().to_string());
     }
@@ -213,7 +213,7 @@ proptest! {
     }
 
     #[test]
-    fn one_byte_more_or_less_is_another_dn(dn in dn(), at: usize, byte: u8, choices: Vec<u8>) {
+    fn dns_that_differ_by_one_added_byte_fold_differently(dn in dn(), at: usize, byte: u8, choices: Vec<u8>) {
         let mut other = dn.clone();
         let (rdn, part) = (at % dn.len(), at / 7);
         let part = part % dn[rdn].len();
@@ -222,7 +222,7 @@ proptest! {
     }
 
     #[test]
-    fn names_that_are_no_dn_merge_in_case_only(one in "[a-b=,\\\\;@ ]{0,6}", other in "[A-B=,\\\\;@ ]{0,6}") {
+    fn names_that_are_not_dns_fold_together_only_if_they_differ_in_case(one in "[a-b=,\\\\;@ ]{0,6}", other in "[A-B=,\\\\;@ ]{0,6}") {
         // Whatever is merged is either equal but for case, or a DN in both spellings.
         if fold(&one) == fold(&other) && !one.eq_ignore_ascii_case(&other) {
             prop_assert!(one.contains('=') && other.contains('='));

@@ -68,7 +68,7 @@ fn failures_from_peers_have_no_source_quota() {
     for number in 0..20_000_u64 {
         let _ = cache.merge(&Fact::Failure(peer_failure(number, Tick(now.0 + number * 300))), now);
     }
-    // As with local attempts: the later ones are there, whatever came before.
+    // As with local attempts, the most recent failures are kept, whatever was stored before.
     let now = Tick(now.0 + 20_000 * 300);
     let stats = cache.stats();
     assert!(stats.live <= 4096 && stats.live * 10 >= 4096 * 9, "{stats:?}");
@@ -99,7 +99,7 @@ fn failures_from_peers_do_not_evict_entries_with_hits() {
 }
 
 #[test]
-fn two_full_members_do_not_fill_each_other_for_ever() {
+fn two_members_with_full_stores_do_not_exchange_failures_forever() {
     let now = Tick(50_000_000);
     let caches: [BindCache<u64>; 2] = [BindCache::new(256, policy()), BindCache::new(256, policy())];
     for (half, cache) in caches.iter().enumerate() {
@@ -124,7 +124,7 @@ fn two_full_members_do_not_fill_each_other_for_ever() {
 }
 
 #[test]
-fn a_name_keeps_its_latest_sixteen_from_peers_too() {
+fn a_name_keeps_only_its_latest_sixteen_failures_from_peers() {
     let (cache, now) = (empty(), Tick(50_000_000));
     for number in (0..40).chain(0..40) {
         let fact = FailureFact { name: name(1), ..peer_failure(number, Tick(now.0 + number * 300)) };
@@ -138,7 +138,7 @@ fn a_name_keeps_its_latest_sixteen_from_peers_too() {
 }
 
 #[test]
-fn a_peers_ttl_is_capped_and_an_expired_one_keeps_only_its_level() {
+fn a_ttl_from_a_peer_is_capped_and_an_expired_failure_keeps_only_its_level() {
     let (cache, now) = (empty(), Tick(500_000_000));
     let fact = FailureFact { expires: now.after(Duration::from_secs(10 * MAX_TTL)), ..peer_failure(1, now) };
     let merged = cache.merge(&Fact::Failure(fact.clone()), now);
@@ -164,7 +164,7 @@ fn a_peers_ttl_is_capped_and_an_expired_one_keeps_only_its_level() {
 }
 
 #[test]
-fn an_attempt_that_began_before_the_one_that_is_known_is_not_recorded() {
+fn a_failure_whose_attempt_began_before_the_stored_one_is_not_recorded() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "p");
     let credential = *lease.credential();
@@ -196,7 +196,7 @@ fn a_waiter_keeps_waiting_through_a_merge_and_gets_the_verdict() {
 }
 
 #[test]
-fn a_conclusion_releases_the_waiters_and_stores_nothing() {
+fn a_conclusion_from_a_peer_releases_the_waiters_and_stores_nothing() {
     let mut world = World::new();
     let attempt = |world: &mut World| {
         let lease = world.lead("cn=a", "p");
@@ -235,7 +235,7 @@ fn names_to_gossip(world: &mut World, name: &str, password: &str, code: u32, wor
 }
 
 #[test]
-fn peers_do_not_hear_of_every_success_of_the_last_good_password() {
+fn repeated_successes_of_the_last_known_good_password_are_not_all_gossiped() {
     let mut world = World::new();
     let name = world.cache.hasher().name_key(b"cn=a");
     assert_eq!(names_to_gossip(&mut world, "cn=a", "p", 0, ""), [name], "the first");
@@ -256,7 +256,7 @@ fn peers_do_not_hear_of_every_success_of_the_last_good_password() {
 }
 
 #[test]
-fn an_unreplicated_success_voids_a_failure_and_is_replicated_then() {
+fn an_unreplicated_success_is_replicated_once_it_invalidates_a_failure() {
     let mut world = World::new();
     world.succeed("cn=a", "p");
     world.pass(5);
@@ -295,7 +295,7 @@ fn an_unreplicated_success_survives_the_success_of_another_password() {
 }
 
 #[test]
-fn a_third_right_password_within_the_ttl_purges_nothing() {
+fn a_third_correct_password_within_the_ttl_purges_nothing() {
     let mut world = World::new();
     world.fail("cn=a", "stale");
     for round in 0..10 {
@@ -308,7 +308,7 @@ fn a_third_right_password_within_the_ttl_purges_nothing() {
 }
 
 #[test]
-fn a_last_good_password_is_known_until_it_fails_or_changes() {
+fn the_last_known_good_password_is_kept_until_it_fails_or_changes() {
     let mut world = World::new();
     let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     assert!(!world.cache.shards().has_succeeded_within(&credential, SECOND, world.now));
@@ -326,7 +326,7 @@ fn a_last_good_password_is_known_until_it_fails_or_changes() {
 }
 
 #[test]
-fn a_purge_reaches_ahead_by_what_clocks_may_differ() {
+fn a_purge_extends_into_the_future_by_the_maximum_clock_skew() {
     let mut world = World::new();
     world.cache.set_policy(StorePolicy { max_clock_skew: Duration::from_millis(10), ..policy() });
     world.fail("cn=a", "p");
@@ -394,7 +394,7 @@ fn during_a_key_rotation_failures_are_stored_under_one_key_and_name_facts_under_
     gossiped.sort_unstable();
     assert_eq!(gossiped, both);
 
-    // As long as a member lacks the new key, the old one is the one for new entries; the new one is accepted.
+    // While any member lacks the new key, new entries are hashed with the old key. The new key is accepted too.
     world.cache.hasher().set_hash_with_previous_key(true);
     let shared = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"p");
     assert_eq!((shared.name, shared.digest, shared.previous), (old.name, old.digest, Some((new.name, new.digest))));

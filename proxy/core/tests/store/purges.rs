@@ -9,7 +9,7 @@ fn late(effects: &[StoreEffect]) -> bool {
 }
 
 #[test]
-fn a_password_change_lets_everything_through_and_forgets_levels() {
+fn a_password_change_clears_all_failures_and_their_escalation_levels() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.pass(TTL);
@@ -27,7 +27,7 @@ fn a_password_change_lets_everything_through_and_forgets_levels() {
 }
 
 #[test]
-fn after_a_password_change_the_old_password_is_wrong_like_any_other() {
+fn after_a_password_change_the_old_password_is_cached_like_any_incorrect_one() {
     let mut world = World::new();
     world.succeed("cn=a", "old");
     let _ = world.cache.password_changed(b"cn=a", world.now);
@@ -56,7 +56,7 @@ fn a_verdict_from_before_a_purge_is_not_recorded() {
 }
 
 #[test]
-fn nobody_joins_an_attempt_from_before_a_purge() {
+fn no_bind_waits_for_an_attempt_from_before_a_purge() {
     let mut world = World::new();
     let before = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -65,7 +65,7 @@ fn nobody_joins_an_attempt_from_before_a_purge() {
     world.tick();
     let after = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
-    // The first waiter asked before the change, and gets the answer of before.
+    // The first waiter arrived before the change, so it gets the answer from before the change.
     let (answered, _) = released(world.answer(before, 49, WRONG));
     assert_eq!(answered, [1]);
     let (answered, forwarded) = released(world.answer(after, 0, ""));
@@ -73,7 +73,7 @@ fn nobody_joins_an_attempt_from_before_a_purge() {
 }
 
 #[test]
-fn a_success_from_before_a_password_change_does_not_make_its_password_good() {
+fn a_success_from_before_a_password_change_does_not_make_its_password_known_good() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "old");
     world.tick();
@@ -86,7 +86,7 @@ fn a_success_from_before_a_password_change_does_not_make_its_password_good() {
 #[test]
 fn a_failure_from_before_a_success_of_the_same_password_is_not_recorded() {
     let mut world = World::new();
-    // Two attempts with one password, let go after a success of a third.
+    // Two attempts with the same password, released by the success of a third attempt.
     let first = world.lead("cn=a", "p");
     for _ in 0..2 {
         assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -116,7 +116,7 @@ fn a_success_voids_an_earlier_failure_even_after_another_password_has_succeeded(
 }
 
 #[test]
-fn when_the_last_good_digest_fails_the_others_get_another_chance_with_their_levels() {
+fn a_failing_known_good_password_ends_the_other_failures_but_keeps_their_levels() {
     let mut world = World::new();
     world.succeed("cn=a", "old");
     world.fail("cn=a", "new");
@@ -142,7 +142,7 @@ fn when_the_last_good_digest_fails_the_others_get_another_chance_with_their_leve
 }
 
 #[test]
-fn of_two_passwords_that_succeed_in_one_millisecond_the_same_is_the_last_good_one_in_either_order() {
+fn the_last_known_good_password_does_not_depend_on_the_order_of_simultaneous_successes() {
     let last_good = [["one", "two"], ["two", "one"]].map(|passwords| {
         let mut world = World::new();
         for lease in passwords.map(|password| world.lead("cn=a", password)) {
@@ -155,7 +155,7 @@ fn of_two_passwords_that_succeed_in_one_millisecond_the_same_is_the_last_good_on
 }
 
 #[test]
-fn a_failing_good_password_gives_the_others_another_chance_only_once_in_a_ttl() {
+fn a_failing_known_good_password_ends_the_other_failures_only_once_per_ttl() {
     let mut world = World::new();
     // Two right passwords (an application password, say) of which each fails now and then.
     world.succeed("cn=a", "good");
@@ -173,7 +173,7 @@ fn a_failing_good_password_gives_the_others_another_chance_only_once_in_a_ttl() 
 }
 
 #[test]
-fn the_other_attempts_in_flight_are_outdated_when_the_last_good_digest_fails() {
+fn other_attempts_in_flight_become_outdated_when_the_last_known_good_password_fails() {
     let mut world = World::new();
     world.succeed("cn=a", "old");
     world.tick();
@@ -186,7 +186,7 @@ fn the_other_attempts_in_flight_are_outdated_when_the_last_good_digest_fails() {
 }
 
 #[test]
-fn a_flush_forgets_failures_and_nothing_else() {
+fn a_flush_clears_failures_but_keeps_the_known_good_password() {
     let mut world = World::new();
     world.succeed("cn=a", "good");
     world.fail("cn=a", "p");

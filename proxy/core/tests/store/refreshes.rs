@@ -14,7 +14,7 @@ fn log_in(world: &mut World, peer: &BindCache<u64>, password: &str) -> (bool, Op
 }
 
 #[test]
-fn only_a_later_login_with_the_last_good_password_is_a_refresh() {
+fn only_a_later_login_with_the_last_known_good_password_is_a_refresh() {
     let (mut world, peer) = (World::new(), BindCache::new(100, policy()));
     assert_eq!(log_in(&mut world, &peer, "p"), (false, Some(false)), "the first login");
     assert_eq!(log_in(&mut world, &peer, "p"), (true, None));

@@ -1,4 +1,4 @@
-//! A new hashing key while entries made with the old one are alive.
+//! Rotation of the hashing key while entries made with the old key are still live.
 
 use bindproxy_core::store::{Credential, Decision, HashKey, Keys, LdapVersion, NameQuery, StorePolicy};
 
@@ -10,7 +10,7 @@ pub(crate) fn rotated() -> StorePolicy {
 }
 
 #[test]
-fn an_entry_made_under_the_previous_key_still_answers() {
+fn a_failure_cached_under_the_previous_key_still_rejects_binds() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.cache.set_policy(rotated());
@@ -20,7 +20,7 @@ fn an_entry_made_under_the_previous_key_still_answers() {
 }
 
 #[test]
-fn levels_and_last_good_digests_move_to_the_current_key() {
+fn levels_and_known_good_passwords_move_to_the_current_key() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.succeed("cn=b", "good");
@@ -47,7 +47,7 @@ fn a_success_and_a_purge_apply_under_both_keys() {
 }
 
 #[test]
-fn an_attempt_in_flight_under_the_previous_key_is_joined() {
+fn a_bind_waits_for_an_identical_attempt_in_flight_under_the_previous_key() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "p");
     world.cache.set_policy(rotated());
@@ -57,7 +57,7 @@ fn an_attempt_in_flight_under_the_previous_key_is_joined() {
 }
 
 #[test]
-fn a_last_good_digest_of_the_previous_key_gives_the_others_another_chance() {
+fn a_failing_password_known_good_under_the_previous_key_ends_the_other_failures() {
     let mut world = World::new();
     world.succeed("cn=a", "old");
     world.fail("cn=a", "new");
@@ -68,7 +68,7 @@ fn a_last_good_digest_of_the_previous_key_gives_the_others_another_chance() {
 }
 
 #[test]
-fn a_last_good_digest_of_the_current_key_gives_those_of_the_previous_key_another_chance() {
+fn a_failing_password_known_good_under_the_current_key_ends_failures_under_the_previous_key() {
     let mut world = World::new();
     world.fail("cn=a", "new");
     world.cache.set_policy(rotated());
@@ -102,8 +102,8 @@ fn a_success_that_began_before_the_rotation_counts_under_the_new_key() {
     assert!(world.cache.shards().is_last_good(&Credential::of(anew.name, anew.digest)));
 }
 
-/// Returns a member with both keys that has "p" as wrong under the new one, and has then heard all that `happens` at a
-/// member with the old key only.
+/// Returns a member with both keys that has cached "p" as known-bad under the new key, and has then merged the facts
+/// from `happens` at a member that has only the old key.
 fn told_by_a_member_without_the_new_key(happens: impl FnOnce(&mut World)) -> World {
     let (mut world, mut lagging) = (World::new(), World::new());
     world.cache.set_policy(rotated());
@@ -119,7 +119,7 @@ fn told_by_a_member_without_the_new_key(happens: impl FnOnce(&mut World)) -> Wor
 }
 
 #[test]
-fn what_voids_a_failure_under_the_old_key_voids_it_under_the_new_one() {
+fn a_fact_that_invalidates_a_failure_under_the_old_key_also_applies_under_the_new_key() {
     let answer_after = |happens: fn(&mut World)| told_by_a_member_without_the_new_key(happens).succeed("cn=a", "p");
     assert_eq!(
         answer_after(|lagging| drop(lagging.cache.password_changed(b"cn=a", lagging.now))),
@@ -136,7 +136,7 @@ fn what_voids_a_failure_under_the_old_key_voids_it_under_the_new_one() {
 }
 
 #[test]
-fn a_purge_under_the_old_key_is_told_under_the_new_one_once() {
+fn a_purge_under_the_old_key_is_gossiped_once_under_the_new_key() {
     let mut world = World::new();
     let _ = world.cache.password_changed(b"cn=a", world.now);
     world.cache.set_policy(rotated());

@@ -1,4 +1,4 @@
-//! The same promises with real threads and real locks.
+//! Tests the store's guarantees with real threads and real locks.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::mpsc;
@@ -25,7 +25,7 @@ struct Stage {
 }
 
 impl Stage {
-    /// Time passes with every step, so that entries expire while others look.
+    /// Time passes with every step, so that entries expire while other threads read them.
     fn now(&self) -> Tick {
         Tick(self.clock.fetch_add(60_000, Ordering::Relaxed))
     }
@@ -52,7 +52,7 @@ impl Stage {
         if shared {
             assert_eq!(self.in_flight[which].fetch_add(1, Ordering::SeqCst), 0, "two identical attempts in flight");
         }
-        // Long enough for the other threads to find it in flight.
+        // Long enough for the other threads to find the attempt in flight.
         std::thread::sleep(Duration::from_micros(100));
         let outcome = match dice % 4 {
             0 => Outcome::Fault,
@@ -69,7 +69,7 @@ impl Stage {
 }
 
 #[test]
-fn identical_attempts_of_many_threads_go_one_at_a_time_and_every_waiter_is_released() {
+fn concurrent_identical_attempts_are_forwarded_one_at_a_time_and_every_waiter_is_released() {
     let cache = BindCache::new(1000, policy());
     let credentials = (0..NAMES)
         .map(|name| cache.hasher().credential(LdapVersion::V3, format!("cn={name}").as_bytes(), b"p"))

@@ -36,7 +36,7 @@ fn each_further_failure_doubles_the_ttl_up_to_the_maximum() {
 }
 
 #[test]
-fn the_level_is_forgotten_when_the_digest_stays_away() {
+fn the_escalation_level_expires_when_the_password_is_no_longer_tried() {
     let mut world = World::new();
     world.fail("cn=a", "old");
     world.pass(TTL + MAX_TTL - 1);
@@ -46,7 +46,7 @@ fn the_level_is_forgotten_when_the_digest_stays_away() {
 }
 
 #[test]
-fn a_success_with_another_password_leaves_the_wrong_one_wrong() {
+fn a_success_with_another_password_keeps_the_cached_failure() {
     let mut world = World::new();
     world.fail("cn=a", "old");
     world.succeed("cn=a", "new");
@@ -56,7 +56,7 @@ fn a_success_with_another_password_leaves_the_wrong_one_wrong() {
 }
 
 #[test]
-fn a_success_clears_the_digest_and_its_level() {
+fn a_success_clears_the_passwords_failure_and_its_level() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.pass(TTL);
@@ -64,12 +64,12 @@ fn a_success_clears_the_digest_and_its_level() {
     world.pass(2 * TTL);
     world.succeed("cn=a", "p");
     world.succeed("cn=a", "other");
-    // Not the last good one any more, and not known as wrong either.
+    // The password is no longer the last known-good one, and it is not known-bad either.
     assert_eq!(world.ttl_after_failure("cn=a", "p"), TTL);
 }
 
 #[test]
-fn the_ttl_of_the_last_good_password_starts_short_and_then_grows() {
+fn the_ttl_of_the_last_known_good_password_starts_short_and_then_grows() {
     let mut world = World::new();
     world.succeed("cn=a", "p");
     let mut ttls = Vec::new();
@@ -90,12 +90,12 @@ fn no_such_user_gets_the_short_ttl_each_time() {
         assert_eq!(world.present("cn=a", "p", 49, NO_SUCH_USER), AnsweredBy::Cache);
         world.pass(1);
     }
-    // The user was created: the first real failure is the first.
+    // The user now exists, and the first real failure starts at the first level.
     assert_eq!(world.ttl_after_failure("cn=a", "p"), TTL);
 }
 
 #[test]
-fn a_password_that_was_right_is_a_good_one_though_the_bind_failed() {
+fn a_correct_password_becomes_known_good_even_if_the_bind_failed_for_another_reason() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.pass(TTL);
@@ -105,7 +105,7 @@ fn a_password_that_was_right_is_a_good_one_though_the_bind_failed() {
 }
 
 #[test]
-fn what_is_not_about_the_password_is_never_answered_from_the_store_and_changes_nothing() {
+fn an_answer_unrelated_to_the_password_is_not_cached_and_changes_nothing() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.pass(TTL);
@@ -117,7 +117,7 @@ fn what_is_not_about_the_password_is_never_answered_from_the_store_and_changes_n
 }
 
 #[test]
-fn locked_answers_do_not_take_the_last_good_digest_away() {
+fn an_account_locked_answer_does_not_clear_the_last_known_good_password() {
     let mut world = World::new();
     world.succeed("cn=a", "p");
     world.present("cn=a", "p", 49, LOCKED);

@@ -1,4 +1,5 @@
-//! One password in LDAPv2 and LDAPv3: two failures when it is wrong, one password when it is right.
+//! The same password in LDAPv2 and LDAPv3 counts as two failures when it is incorrect, but as one password when it is
+//! correct.
 
 use bindproxy_core::store::{Decision, LdapVersion, StoreEffect};
 
@@ -45,7 +46,7 @@ fn a_success_voids_the_failures_of_both_ldap_versions() {
 
 /// Two clients that log in with different versions must not count as two passwords, or they would displace a third.
 #[test]
-fn one_right_password_in_both_ldap_versions_purges_nothing() {
+fn one_correct_password_in_both_ldap_versions_purges_nothing() {
     let mut world = World::new();
     present(&mut world, LdapVersion::V3, "before", 0);
     present(&mut world, LdapVersion::V3, "stale", 49);
@@ -60,10 +61,10 @@ fn one_right_password_in_both_ldap_versions_purges_nothing() {
     }
 }
 
-/// The last good password is recognised in whichever version it fails, and the purge that follows spares its own
+/// The last known-good password is recognised in whichever version it fails, and the purge that follows spares its own
 /// failures.
 #[test]
-fn the_last_good_password_is_recognised_when_it_fails_in_the_other_ldap_version() {
+fn the_last_known_good_password_is_recognized_when_it_fails_in_the_other_ldap_version() {
     let mut world = World::new();
     present(&mut world, LdapVersion::V2, "p", 0);
     let ttl_of = |effects: &[StoreEffect]| {

@@ -27,7 +27,7 @@ fn gossip(from: &BindCache<u64>, to: &BindCache<u64>, world: &World) {
 }
 
 #[test]
-fn blank_failures_are_counted_but_neither_repeat_nor_displace_the_real_ones() {
+fn failures_restored_without_a_password_hash_count_but_do_not_duplicate_or_evict_real_ones() {
     for failures in [3, 16] {
         let mut world = World::new();
         for password in [100, 101] {
@@ -57,7 +57,7 @@ fn blank_failures_are_counted_but_neither_repeat_nor_displace_the_real_ones() {
 }
 
 #[test]
-fn the_purge_by_a_former_password_does_not_clear_that_password_at_other_members() {
+fn a_restored_purge_caused_by_an_old_password_does_not_clear_its_failure_at_other_members() {
     let mut world = World::new();
     world.succeed("cn=a", "former");
     world.pass(5);

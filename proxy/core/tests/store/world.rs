@@ -80,7 +80,7 @@ impl World {
         self.now = self.now.after(Duration::from_secs(seconds));
     }
 
-    /// One millisecond, so that what comes next is after what came before.
+    /// Advances the clock by one millisecond, so that the next event is later than the previous one.
     pub(crate) fn tick(&mut self) {
         self.now = Tick(self.now.0 + 1);
     }

@@ -1,4 +1,4 @@
-//! The state of an account in its directory, as `explain` and `locked` tell it.
+//! The state of an account in its directory, as `explain` and `locked` report it.
 
 use serde::{Deserialize, Serialize};
 
@@ -37,7 +37,7 @@ pub struct AccountReport {
     /// True if the account is not valid yet, or not at this hour.
     #[serde(default)]
     pub not_now: bool,
-    /// The reason why the entry does not tell if the right password is accepted.
+    /// The reason why the entry does not show whether the correct password is accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsure: Option<String>,
     /// True if the policies that may apply have different lockout durations.
@@ -49,13 +49,13 @@ pub struct AccountReport {
     /// The latest possible end. Missing if an administrator may have to unlock the account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub locked_until: Option<String>,
-    /// The time until then.
+    /// The time until `locked_until`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub locked_for_seconds: Option<u64>,
     /// Missing if the password was never changed, or the directory does not tell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password_changed: Option<String>,
-    /// The last change of the entry, if the directory does not tell that of the password.
+    /// The last change of the entry, if the directory does not report when the password was changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entry_changed: Option<String>,
     /// Failed binds that count towards a lockout now.
@@ -66,27 +66,28 @@ pub struct AccountReport {
     /// True if the directory hides the lock, so that `locked` says nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lock_hidden: bool,
-    /// With so many failures, the soft lockout holds back new passwords.
+    /// The failure count at which soft lockout starts to throttle unknown passwords.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_back_from: Option<u32>,
-    /// The passwords that the soft lockout holds back now.
+    /// The passwords that soft lockout currently throttles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_back: Option<HeldBack>,
-    /// What the judge says about the passwords that are known. Only the sentences tell that.
+    /// Which of the account's passwords the proxy would reject now. Used only in the human-readable explanation.
     #[serde(skip)]
     pub refusals: Refusals,
-    /// What the limit on guessing does, going by this server. The answer has only the worst of all servers.
+    /// The block imposed by the guess limit, based on this server's state. The API response contains only the most
+    /// severe block of all servers.
     #[serde(skip)]
     pub stop: Option<StopReport>,
-    /// The failure that locks the account, if the policy is known.
+    /// The lockout threshold, if the policy is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_failures: Option<u32>,
-    /// No failure that the directory keeps is older.
+    /// The maximum age of the failures that the directory still records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failures_within_seconds: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure_seconds_ago: Option<u64>,
-    /// Only the sentences use this.
+    /// Used only in the human-readable explanation.
     #[serde(skip)]
     pub server: ServerFacts,
     /// The DN of the entry in which the directory counts failures. Only the unlock command uses it.
@@ -100,7 +101,8 @@ pub struct ServerFacts {
     pub product: Option<Product>,
     /// True if the ages of failures were worked out with this host's clock, which may differ from the server's.
     pub is_clock_unknown: bool,
-    /// `None` unless it is a domain controller of Windows, and its domain shows who has the role.
+    /// Whether the server is the PDC emulator. `None` unless it is a Windows domain controller whose domain shows which
+    /// server has that role.
     pub is_pdc_emulator: Option<bool>,
 }
 
@@ -115,41 +117,46 @@ pub enum Product {
     OpenDj,
 }
 
-/// The passwords of an account that the proxy would refuse now, and what would end that.
+/// The passwords of an account that the proxy would reject now, and how to fix that.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Refusals {
-    /// The failures that count against the budget. The members count them themselves where the counter is hidden.
+    /// The failures that count against the failure budget. If the directory hides its failure count, the members count
+    /// the failures themselves.
     pub spent: u32,
-    /// How many of those that have failed or were held back.
+    /// The number of previously failed or throttled passwords that would be rejected now.
     pub known: u32,
     pub is_last_login_refused: bool,
-    /// True if one that nobody has tried is held back, at least at its first try from some address.
+    /// True if a password that was never tried would be throttled, at least on its first attempt from some address.
     pub holds_back_new: bool,
-    /// Set while one that nobody has tried is refused at its second try too.
+    /// Set while a password that was never tried would be rejected on its second attempt too.
     pub unknown: Option<Remedy>,
-    /// Set if no password is known to be good, and one is held back that the directory has not refused since the last change.
+    /// Set if the account has no known-good password, and a password is throttled that the directory has not rejected
+    /// since the last change.
     pub unrefuted: Option<Remedy>,
-    /// Set if no password is known to be good, and one is refused because it has failed. A former password does not count.
+    /// Set if the account has no known-good password, and a password is rejected because it has failed before. A former
+    /// password does not count.
     pub failed: Option<Remedy>,
-    /// True if that one had logged in before it failed, and the password has not been changed in between.
+    /// True if the password that `failed` refers to had succeeded before it failed, and the account's password has not
+    /// been changed in between.
     pub has_failed_after_login: bool,
 }
 
-/// What lets a password reach the directory. The stronger one comes last.
+/// The action that lets a rejected password reach the directory again. Ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Remedy {
     Flush,
-    /// At the directory, and then a flush.
+    /// Reset the failure count in the directory, and then flush.
     ResetCount,
 }
 
-/// The passwords that the soft lockout does not try.
+/// The passwords that soft lockout throttles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum HeldBack {
-    /// All but a good one.
+    /// All passwords except a known-good one.
     Unproven,
-    /// New ones from where others have failed, until they are sent again after a pause. One attempt is left.
+    /// Unknown passwords from a source where other passwords have failed, until they are sent again after a pause. One
+    /// attempt is left.
     Repeated,
 }
 

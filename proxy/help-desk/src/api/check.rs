@@ -16,7 +16,7 @@ pub struct CheckFinding {
     pub result: CheckResult,
     /// A server, or one of its properties, such as `lockout at dc1`.
     pub about: String,
-    /// The problem with its remedy, or a detail of what is good.
+    /// The problem and its fix, or a detail about a check that passed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }

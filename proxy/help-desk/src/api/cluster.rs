@@ -15,7 +15,7 @@ pub struct ClusterReport {
     pub name: String,
     /// The node name of the member that answers.
     pub node: String,
-    /// False while it still copies what the others know.
+    /// False while this member is still copying the other members' state.
     pub joined: bool,
     pub members: Vec<MemberReport>,
     /// The listed and remembered members that are unreachable, with static discovery.
@@ -33,7 +33,7 @@ pub struct MissingMember {
     pub reason: MissingReason,
 }
 
-/// The most telling reason comes first.
+/// Ordered with the most informative reason first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum MissingReason {
@@ -72,9 +72,9 @@ impl fmt::Display for MissingReason {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Comparison {
-    /// These should be the same on all members.
+    /// The differing options that should be the same on all members.
     pub settings: Vec<String>,
-    /// These may differ, as they do while a step of a rotation is distributed.
+    /// The differing options that are allowed to differ, as they do while a rotation step is rolled out.
     pub rotation: Vec<String>,
 }
 
@@ -103,9 +103,9 @@ impl ChangeReport {
 pub struct MemberReport {
     pub name: String,
     pub state: MemberState,
-    /// As it reported last.
+    /// The lifecycle stage that the member last reported.
     pub standing: MemberStanding,
-    /// Failed binds that it held when it was last heard from.
+    /// The number of cached failures that the member last reported.
     pub entries: u64,
     /// Unknown until the member is asked for it.
     #[serde(default)]
@@ -122,16 +122,16 @@ pub struct MemberReport {
     /// Absent if it runs another release or has not answered yet, and among the pods of the operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<Comparison>,
-    /// Its own verdict, if it has told it.
+    /// The member's own assessment of whether an old password can lock an account, if it has reported one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lockout: Option<Safety>,
 }
 
-/// The stage of a member's run.
+/// The lifecycle stage of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum MemberStanding {
-    /// It copies what the others know, and serves no clients yet.
+    /// The member is copying the other members' state, and serves no clients yet.
     Joining,
     Joined,
     /// It is shutting down.

@@ -11,12 +11,12 @@ use super::origin::Origin;
 use super::stop::StopReport;
 use crate::words::counted;
 
-/// The people who match a part of a name, or are in a list. Empty for a list in which nobody was found.
+/// The people who match part of a name, or appear in a list. Empty if no name in the list was found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct People {
     pub people: Vec<Person>,
-    /// True if there are more.
+    /// True if more people match than are listed.
     pub truncated: bool,
     /// True if nobody matches the text, and these people match only some of its words.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -29,10 +29,10 @@ pub struct People {
 pub struct Explanation {
     /// The name as given in the request.
     pub name: String,
-    /// The owner of the account, if the directory knows one.
+    /// The account's user, if the directory knows one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<Person>,
-    /// True if nobody has exactly the name, and the answer is about the only one whose name contains it.
+    /// True if no user has exactly this name, and the answer is about the only user whose name contains it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub suggested: bool,
     /// The reason why this person can or cannot log in.
@@ -44,16 +44,17 @@ pub struct Explanation {
     /// The finding as a sentence.
     #[serde(default)]
     pub sentence: String,
-    /// The beginning of the long sentence about a stop, which goes on with its time.
+    /// The beginning of the long sentence about a block, without the block's duration.
     #[serde(skip)]
     pub headline: Option<String>,
-    /// The time since the last login, while its password is known as good.
+    /// The time since the last login, while its password is known-good.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_login_seconds_ago: Option<u64>,
     /// The bind names that were looked up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bind_names: Vec<String>,
-    /// No failure of this last stretch of time is missing in `devices`. Missing if that cannot be said of any time.
+    /// The length of the most recent period for which `devices` includes every failure. Missing if there is no such
+    /// period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recorded_for_seconds: Option<u64>,
     /// What to do now.
@@ -62,7 +63,8 @@ pub struct Explanation {
     /// The command at the end of the step that unlocks the account, which the status page shows as code.
     #[serde(skip)]
     pub unlock_command: Option<String>,
-    /// What to do if a refused password is the right one after all. Missing if a step says that, or if it is a former one.
+    /// What to do if a rejected password is correct after all. Missing if one of the next steps covers that, or if the
+    /// password is a former one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
     /// Set while every password is refused from some sources, after too many guesses.
@@ -102,8 +104,9 @@ pub struct Explanation {
 }
 
 impl Explanation {
-    /// Returns the sources to show with the sentence, and those to show apart because they would be taken for the cause of a
-    /// lock. Alice's phone, whose right password only meets the lock, is in neither list.
+    /// Returns the sources to show with the sentence, and those to show separately because they would be mistaken for
+    /// the cause of a lockout. A phone whose correct password is rejected only because of the lockout is in neither
+    /// list.
     pub fn sources(&self) -> (Vec<Origin<'_>>, Vec<Origin<'_>>) {
         if !matches!(self.finding, Finding::LockedByOldPassword | Finding::LockedByGuesses | Finding::LockedElsewhere) {
             return (Origin::by_source(&self.devices), Vec::new());
@@ -122,10 +125,11 @@ pub struct LockedAccounts {
     pub accounts: Vec<LockedAccount>,
     /// True if there may be more, even if `accounts` is empty.
     pub truncated: bool,
-    /// The limit at which the directory gave up the search, with the remedy. Missing if there are just too many locks.
+    /// The limit at which the directory gave up the search, with the fix. Missing if there are just too many locked
+    /// accounts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub truncated_by: Option<String>,
-    /// The reason why locked accounts are not known. Missing if a directory told them.
+    /// The reason why locked accounts are not known. Missing if a directory listed them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     /// The accounts that the proxies refuse after too many guesses, whether or not the directory has locked them.
@@ -140,7 +144,7 @@ pub struct LockedAccounts {
 }
 
 impl LockedAccounts {
-    /// Returns true if the lists are complete, and empty.
+    /// Returns true if both lists are empty and known to be complete.
     pub fn has_no_one(&self) -> bool {
         let Self { accounts, truncated, truncated_by: _, error, stopped, more_stopped, unlisted_stopped: _ } = self;
         accounts.is_empty() && stopped.is_empty() && error.is_none() && !truncated && !more_stopped
@@ -170,7 +174,7 @@ pub struct StoppedAccount {
     pub sentence: String,
 }
 
-/// An account that no password opens now.
+/// An account to which no password can log in now.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LockedAccount {
@@ -179,7 +183,7 @@ pub struct LockedAccount {
     pub finding: Finding,
     /// The finding as a sentence.
     pub sentence: String,
-    /// The part of the sentence that tells the cause of the lock. Missing if the account is disabled.
+    /// The part of the sentence that states the cause of the lockout. Missing if the account is disabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
     /// The devices whose binds have failed, also because of the lock, in the order of `offenders`.
@@ -198,21 +202,21 @@ impl LockedAccount {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Finding {
-    /// The account is open, and nothing keeps sending wrong passwords through the proxy.
+    /// The account is not locked, and no device keeps sending incorrect passwords through the proxy.
     NothingWrong,
     /// No lock is known, and some devices still send an old password.
     OldPassword,
-    /// No lock is known, and somebody tries different passwords.
+    /// No lockout is known, and an attacker is trying different passwords.
     Guesses,
     LockedByOldPassword,
     LockedByGuesses,
     /// The failures that are known here do not explain the lock.
     LockedElsewhere,
-    /// The soft lockout or `spraying` holds back passwords that may be right.
+    /// Soft lockout or `spraying` throttles passwords that may be correct.
     HeldBack,
     /// After too many guesses, the soft lockout refuses every password from some sources, or from all.
     Stopped,
-    /// Also if the password has expired.
+    /// The user must change the password, or the password has expired.
     MustChangePassword,
     Disabled,
     AccountExpired,
@@ -220,7 +224,7 @@ pub enum Finding {
     NotNow,
     DirectoryDown,
     NoAccount,
-    /// It is not known if the account is open.
+    /// It is not known whether the account is locked.
     #[default]
     #[serde(other)]
     Unknown,
@@ -252,7 +256,7 @@ pub struct NodeEntry {
     pub hits: u64,
 }
 
-/// Why a question about somebody has no answer.
+/// The reason why a query about a user has no answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unresolved {
     Several(People),
@@ -286,7 +290,7 @@ pub struct ExplainedEntry {
     /// Time since the password last came to any member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_try_seconds_ago: Option<u64>,
-    /// Finds the devices that send this password. It never leaves the cluster.
+    /// A sketch of the password, used to find the devices that send it. It never leaves the cluster.
     #[serde(skip)]
     pub password_bits: PasswordCounter,
     /// The result code of the answer.
@@ -295,7 +299,8 @@ pub struct ExplainedEntry {
     pub diagnostic: String,
     /// True if a bind with this password would be refused now without asking the directory.
     pub would_answer: bool,
-    /// True if that depends on the client's address or on the server, or is not known. `would_answer` is then false.
+    /// True if the rejection depends on the client's address or on the server, or is not known. `would_answer` is then
+    /// false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub uncertain: bool,
 }

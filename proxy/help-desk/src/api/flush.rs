@@ -16,15 +16,15 @@ pub enum FlushRequest {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FlushReport {
-    /// The bind names that were flushed. Empty for all names, and for a short hash.
+    /// The bind names that were flushed. Empty when flushing all names or a short hash.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub names: Vec<String>,
     /// Node names of the members that have flushed, the queried one first.
     pub acknowledged: Vec<String>,
     /// Node names of the members that did not answer.
     pub unreachable: Vec<String>,
-    /// Removed entries of the queried process. If only other members know the short hash, the largest number that one
-    /// of them removed.
+    /// The number of entries that the queried process removed. If only other members know the short hash, the largest
+    /// number that one of them removed.
     pub removed: u64,
     /// True if members that did not answer will flush when they are back. False only for a short hash that no member
     /// that answered knows.

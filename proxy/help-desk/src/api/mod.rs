@@ -47,7 +47,7 @@ pub use stop::{StopReport, StoppedSource};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ErrorReport {
-    /// The problem and its remedy.
+    /// The problem and its fix.
     pub error: String,
     /// The existing paths, if the requested one does not exist.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub struct Offender {
     /// The bind name, or its short hash if the name has no account and may be a password.
     pub name: String,
-    /// The owner of the account, if the directory was asked and knows one.
+    /// The account's user, if the directory was asked and knows one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<Person>,
     /// The name as it appears in the log, such as `~1a2b3c4d`.
@@ -39,7 +39,8 @@ pub struct Offender {
     /// Binds that were rejected because the source was blocked. They are not part of `suppressed`.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub blocked: u64,
-    /// By how much `suppressed` may be too high. It is too low only if a full table has lost an address of an application.
+    /// The amount by which `suppressed` may be too high. It is too low only if a full table has evicted one of an
+    /// application's addresses.
     #[serde(default)]
     pub overcount: u64,
     /// Failed binds that reached the directory.
@@ -48,7 +49,8 @@ pub struct Offender {
     /// The part of `forwarded` that the directory refused for another reason than the password, such as a lock.
     #[serde(default)]
     pub barred: u64,
-    /// The part of `forwarded` that was certainly sent after the account was locked. Only the sentences use it.
+    /// The part of `forwarded` that was certainly sent after the account was locked. Used only in the human-readable
+    /// explanation.
     #[serde(skip)]
     pub uncounted: u64,
     /// The approximate number of different passwords. 0 if it is not known.
@@ -57,25 +59,25 @@ pub struct Offender {
     /// The part of `passwords` that the directory has not found wrong.
     #[serde(default)]
     pub unchecked_passwords: u32,
-    /// Tells whether two addresses send the same passwords. It never leaves the cluster.
+    /// A sketch of the passwords, used to tell whether two addresses send the same ones. It never leaves the cluster.
     #[serde(skip)]
     pub password_bits: PasswordCounter,
     #[serde(skip)]
     pub wrong_password_bits: PasswordCounter,
-    /// True if the listener is in shadow mode. Only the sentences tell that.
+    /// True if the listener is in shadow mode. Used only in the human-readable explanation.
     #[serde(skip)]
     pub is_in_shadow: bool,
-    /// True if all that was refused here was held back, and no wrong password has come twice.
+    /// True if every bind that the proxy rejected was throttled, and no incorrect password was sent twice.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_held_back: bool,
-    /// True if its failures have caused the present lock of the account. Only `explain` and `locked` tell that.
+    /// True if this device's failures caused the account's current lockout. Set only by `explain` and `locked`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub caused_lock: bool,
     /// Age of the first failed bind.
     pub first_seen_seconds_ago: u64,
     /// Age of the last failed bind.
     pub last_seen_seconds_ago: u64,
-    /// Orders the addresses that came within one second.
+    /// Orders addresses that were last seen within the same second.
     #[serde(skip)]
     pub last_seen_milliseconds_ago: u64,
     /// Node names of the members that answered these binds.
@@ -83,7 +85,7 @@ pub struct Offender {
     pub nodes: Vec<String>,
 }
 
-/// Is the same for all entries of one source.
+/// A key that is equal for all entries of one source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum SourceKey<'a> {
     Application(&'a str),
@@ -106,7 +108,7 @@ impl Offender {
         SourceKey::new(self.application(), &self.source)
     }
 
-    /// Returns one entry for each account and source, in the order of their first ones. A device may send several names.
+    /// Returns one entry for each account and source, in order of first appearance. A device may send several names.
     pub fn by_account<'a>(devices: impl IntoIterator<Item = &'a Self>) -> Vec<Self> {
         let (mut merged, mut places) = (Vec::<Self>::new(), HashMap::new());
         for device in devices {
@@ -125,7 +127,7 @@ impl Offender {
         (silent_for > ACTIVE_FOR.as_secs(), Reverse(self.certain_failures()), silent_for)
     }
 
-    /// Returns what all names of one account have in common, as far as that is known.
+    /// Returns a key that is equal for all known names of one account.
     pub fn account(&self) -> (&str, &str) {
         self.person.as_ref().map_or((&self.name, &self.short_hash), |person| (&person.dn, ""))
     }
@@ -152,7 +154,8 @@ impl Offender {
         self.barred = self.barred.saturating_add(other.barred);
         self.overcount = self.overcount.saturating_add(other.overcount);
         self.forwarded = self.forwarded.saturating_add(other.forwarded);
-        // Passwords are hashed with their name, so equal ones under two names cannot be told from different ones.
+        // Passwords are hashed with their name, so the same password under two names looks like two different
+        // passwords.
         let wrong_passwords = self.wrong_passwords().max(other.wrong_passwords());
         self.passwords = self.passwords.max(other.passwords);
         self.unchecked_passwords = self.passwords.saturating_sub(wrong_passwords);
@@ -200,7 +203,7 @@ impl Offender {
         self.passwords.saturating_sub(self.unchecked_passwords.min(1))
     }
 
-    /// Returns true if a password that the directory has found wrong has come again. A typing error comes once.
+    /// Returns true if a password that the directory has rejected was sent again. A typo is sent only once.
     pub fn repeats(&self) -> bool {
         self.repetitions() > 0
     }
@@ -214,20 +217,21 @@ impl Offender {
         if has_wrong_password { wrong_binds.saturating_sub(self.wrong_passwords().max(1).into()) } else { 0 }
     }
 
-    /// Returns true if it has sent more passwords than an owner does. Through one mail server, Alice may mistype twice and be
-    /// held back with her right password, while her phone repeats an old one.
+    /// Returns true if this source has sent more passwords than a legitimate user would. Through one mail server, Alice
+    /// may mistype twice and have her correct password throttled, while her phone repeats an old one.
     pub fn guesses(&self) -> bool {
         let has_repeated = self.certain_failures() > u64::from(self.passwords);
         if has_repeated {
             return self.other_passwords() > FEW_PASSWORDS + 1;
         }
-        // Her typing errors add up from day to day.
+        // A user's typos accumulate over several days.
         let span = self.first_seen_seconds_ago.saturating_sub(self.last_seen_seconds_ago);
         let over_time = (span / SECONDS_PER_TYPING_ERROR).min(MAX_TYPING_ERRORS);
         u64::from(self.other_passwords()) > u64::from(FEW_PASSWORDS) + over_time
     }
 
-    /// Returns true if one password repeats more often than all guesses together. Only few passwords are counted exactly.
+    /// Returns true if one password is repeated more often than all guesses together. The password count is exact only
+    /// for small numbers.
     pub(crate) fn has_device_among_guesses(&self) -> bool {
         self.passwords <= PasswordCounter::EXACT_UP_TO && self.repetitions() > u64::from(self.passwords)
     }
@@ -241,7 +245,8 @@ pub(super) fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 
-/// One person may mistype twice, and her devices may have two old passwords. More than this are guesses.
+/// A user may mistype twice, and the user's devices may have two old passwords. More passwords than this count as
+/// guesses.
 pub(crate) const FEW_PASSWORDS: u32 = 2;
 const SECONDS_PER_TYPING_ERROR: u64 = 12 * 3600;
 const MAX_TYPING_ERRORS: u64 = 14;
@@ -250,15 +255,16 @@ const MAX_TYPING_ERRORS: u64 = 14;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Offenders {
-    /// Those of the last day first, then by their failed binds.
+    /// The offenders seen in the last day come first. Ties are sorted by the number of failed binds.
     pub offenders: Vec<Offender>,
     /// True if there are more offenders than listed.
     #[serde(default)]
     pub truncated: bool,
-    /// True if those have failed too rarely to be devices.
+    /// True if the offenders that were omitted have failed too rarely to be devices.
     #[serde(skip)]
     pub lacks_only_typing_errors: bool,
-    /// The time at which a member has gone with its devices, if that was within a day (RFC 3339, UTC).
+    /// The time at which a member left and its device counts were lost, if that was within the last day (RFC 3339,
+    /// UTC).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counted_since: Option<String>,
     /// Node names of the members whose counts are included.

@@ -1,16 +1,17 @@
-//! Joins the addresses behind which there is one device: Alice's phone comes through three pods, and after a rollout through
-//! three others.
+//! Groups the addresses that belong to one device. For example, Alice's phone connects through three pods, and after a
+//! rollout through three others.
 
 use std::collections::{BTreeMap, HashSet};
 
 use super::offenders::Offender;
 
-/// A password that has come so often is stored in a device: a guesser has no reason to repeat one.
+/// A password that was sent this many times is assumed to be stored in a device, because an attacker has no reason to
+/// repeat a guess.
 pub(crate) const STORED_PASSWORD_TRIES: u64 = 5;
-/// The most addresses that are written out.
+/// The maximum number of addresses that are listed.
 const MAX_ADDRESSES: usize = 3;
 
-/// Some entries of one account, taken together.
+/// A group of offender entries of one account.
 #[derive(Clone, Debug)]
 pub struct Origin<'a> {
     /// The newest first; never empty.
@@ -90,7 +91,7 @@ impl<'a> Origin<'a> {
         self.entries.iter().any(|entry| entry.guesses())
     }
 
-    /// Returns each address once, the newest first. An application has only that of its latest pod.
+    /// Returns each address once, the newest first. An application has only the address of its latest pod.
     pub fn addresses(&self) -> Vec<&'a str> {
         let mut known = HashSet::new();
         let distinct = self.entries.iter().filter(|entry| known.insert(entry.source_key()));
@@ -107,7 +108,7 @@ impl<'a> Origin<'a> {
     }
 }
 
-/// The bits of many guesses look like any password, so a guesser is never joined with Alice's phone.
+/// A sketch of many guesses seems to contain every password, so an attacker is never grouped with Alice's phone.
 fn share_password(one: &Offender, other: &Offender) -> bool {
     one.wrong_password_bits.overlaps(other.wrong_password_bits)
         && (&one.short_hash, &one.source_name) == (&other.short_hash, &other.source_name)

@@ -14,6 +14,6 @@ pub struct ReloadRequest {
 pub struct ReloadReport {
     /// The hash of the configuration that is active now.
     pub config_hash: String,
-    /// The reason why that is not the one in the files.
+    /// The reason why the configuration in the files is not the active one.
     pub rejection: Option<String>,
 }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::offenders::Offenders;
 
-/// The answer to `/api/v1/report`: the failed binds of the last days, and the devices to work through.
+/// The answer to `/api/v1/report`: the failed binds of the last days, and the devices to fix.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
@@ -14,8 +14,8 @@ pub struct Report {
     /// which all members that answered have counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counted_since: Option<String>,
-    /// True if there may have been more lockouts, and more right passwords in shadow mode: a table was full, or not all
-    /// members count together.
+    /// True if the counts of lockouts, and of correct passwords in shadow mode, are lower bounds: a table was full, or
+    /// not all members share their counts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_least: bool,
     pub total: DayReport,
@@ -24,7 +24,7 @@ pub struct Report {
     /// The comparison with the directory's answers. Missing if no listener is in shadow mode.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shadow: Option<ShadowReport>,
-    /// The devices that sent wrong passwords on these days. Their counts begin with the first bind of each.
+    /// The devices that sent incorrect passwords on these days. Each device's counts start at its first bind.
     pub devices: Offenders,
 }
 
@@ -61,7 +61,7 @@ pub struct ShadowReport {
     pub since: Option<String>,
     /// All failed binds.
     pub failed: u64,
-    /// Those that would not have reached the directory.
+    /// The failed binds that would not have reached the directory.
     pub avoidable: u64,
     /// Right passwords that would have been refused. Must be 0 before you switch to `Enforce`.
     pub right_passwords: u64,
@@ -78,6 +78,6 @@ pub struct ShadowReport {
 #[serde(rename_all = "camelCase")]
 pub struct ShadowLockouts {
     pub total: u64,
-    /// Those that would not have happened.
+    /// The lockouts that `Enforce` would have prevented.
     pub preventable: u64,
 }

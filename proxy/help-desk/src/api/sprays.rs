@@ -4,8 +4,8 @@ use bindproxy_config::SprayingMode;
 use bindproxy_core::store::ApplicationId;
 use serde::{Deserialize, Serialize};
 
-/// The sprayed passwords, and the accounts that have one. Each member counts for itself, so a password or a hit is listed
-/// for every member that has seen it.
+/// The sprayed passwords, and the accounts that use one. Each member counts for itself, so a password or a hit is
+/// listed for every member that has seen it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SprayReport {
@@ -14,12 +14,12 @@ pub struct SprayReport {
     pub mode: Option<SprayingMode>,
     /// The number of sprayed passwords at the member that has seen the most.
     pub sprayed: u64,
-    /// Those with the most names first.
+    /// Sorted by the number of names, highest first.
     pub passwords: Vec<SprayedPassword>,
     /// The successful logins with a sprayed password, the latest first.
     ///
-    /// They must not appear on the status page. A viewer could try `Winter2026!` for a few names until it counts as
-    /// sprayed, and then read on the page who logs in with it.
+    /// These logins must not appear on the status page. A viewer could try `Winter2026!` for a few names until it
+    /// counts as sprayed, and then read on the page who logs in with it.
     pub hits: Vec<SprayHit>,
     /// True if there are more passwords or hits than listed.
     pub truncated: bool,
@@ -48,7 +48,7 @@ pub struct SprayedPassword {
     /// True if `source_name` is one of `applications`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_application: bool,
-    /// Only sent between members. The one that was asked replaces it with the name.
+    /// Only sent between members. The queried member replaces it with the application's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub application_id: Option<ApplicationId>,
     pub first_seen_seconds_ago: u64,
@@ -72,7 +72,7 @@ pub struct SprayHit {
     /// True if `source_name` is one of `applications`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_application: bool,
-    /// Only sent between members. The one that was asked replaces it with the name.
+    /// Only sent between members. The queried member replaces it with the application's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub application_id: Option<ApplicationId>,
     pub listener: String,

@@ -37,8 +37,8 @@ pub struct StatusReport {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub soft_lockout_limits: Vec<String>,
     /// Problems that the directories' answers have shown: logins fail, or accounts are not protected. Each names its
-    /// server and the remedy. An audit output that cannot be written, full tables and members that differ in their
-    /// mode are among them too.
+    /// server and the fix. An audit output that cannot be written, full tables and members that differ in their mode
+    /// are reported here too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     /// Observations that may be harmless, such as a login without a visible entry.
@@ -60,9 +60,9 @@ pub struct StatusReport {
 pub struct CacheReport {
     /// Remembered failed binds.
     pub entries: u64,
-    /// The most entries that the cache can hold, and the most names.
+    /// The maximum number of entries in the cache, which is also the maximum number of names.
     pub capacity: u64,
-    /// Names for which the store has more than failures, such as their last right password.
+    /// The number of names with facts other than failures, such as their last correct password.
     pub names: u64,
     /// Absent without `directory`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -120,9 +120,9 @@ pub struct EndpointReport {
     /// Host and port.
     pub address: String,
     pub up: bool,
-    /// That of the SRV record, or 0.
+    /// The weight of the SRV record, or 0.
     pub priority: u16,
-    /// That of the SRV record, or 0.
+    /// The weight of the SRV record, or 0.
     pub weight: u16,
     /// Open connections, used and idle.
     pub connections: u32,
@@ -147,7 +147,7 @@ pub struct BindCounts {
     /// Refused because their password is sprayed.
     #[serde(default)]
     pub spray_refused: u64,
-    /// Refused because their source is stopped after too many guesses.
+    /// Rejected because their source is blocked after too many guesses.
     #[serde(default)]
     pub source_stopped: u64,
     /// Without name and password.

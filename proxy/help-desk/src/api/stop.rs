@@ -1,4 +1,4 @@
-//! The sources that the limit on guessing has stopped for an account, as `explain` tells them.
+//! The sources that the guess limit has blocked for an account, as `explain` reports them.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase")]
 pub struct StopReport {
     pub all_sources: bool,
-    /// Empty if all are stopped.
+    /// The blocked sources. Empty if all sources are blocked.
     pub sources: Vec<StoppedSource>,
-    /// The end of the prevented lock, in RFC 3339, UTC.
+    /// The end of the prevented lockout, in RFC 3339, UTC.
     pub until: String,
-    /// The time until then.
+    /// The time remaining until `until`.
     pub remaining_seconds: u64,
-    /// The guesses that were counted in this prevented lock.
+    /// The guesses that were counted in this prevented lockout.
     pub guesses: u32,
 }
 
@@ -25,8 +25,8 @@ pub struct StoppedSource {
     /// Its name in `applications` or `sources` of the configuration, as in `Mail server`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_name: Option<String>,
-    /// True if `source_name` is one of `applications`. It is then stopped at every address, and `source` is one from which
-    /// it has guessed, or `::` if that is not known.
+    /// True if `source_name` is one of `applications`. The application is then blocked at every address, and `source`
+    /// is an address from which it has guessed, or `::` if that is not known.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_application: bool,
     /// How to find the client behind the source.

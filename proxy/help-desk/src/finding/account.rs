@@ -1,4 +1,4 @@
-//! The evidence about an account: what the directories say, and what the soft lockout makes of it.
+//! The evidence about an account: what the directories report, and how soft lockout treats the account as a result.
 
 use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Kind, Lock, LockEnd, PasswordChange};
 use bindproxy_core::decision::judge::{Accepted, AccountView, Forecast, Outlook, Reason, Ruling};
@@ -11,9 +11,9 @@ use crate::words::rfc3339;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Account {
     Read {
-        /// One for each server that told the state.
+        /// One report for each server that returned the account's state.
         reports: Vec<AccountReport>,
-        /// The servers that take binds, but did not tell it.
+        /// The servers that receive binds, but did not return the account's state.
         unread: Vec<String>,
     },
     /// The directory has no account of this name.
@@ -22,7 +22,7 @@ pub enum Account {
     Down,
     /// The directory was asked, but has not shown the account.
     Hidden {
-        /// One that began while the account could still be read.
+        /// A block that began while the account could still be read.
         stop: Option<StopReport>,
     },
     /// The directory was not asked, because the configuration has no `directory`.
@@ -45,12 +45,12 @@ impl Account {
         Self::Read { reports: vec![report], unread: Vec::new() }
     }
 
-    /// Returns what each server has told, which is nothing unless the account was read.
+    /// Returns each server's report. Empty unless the account was read.
     pub(super) fn reports(&self) -> &[AccountReport] {
         if let Self::Read { reports, .. } = self { reports } else { &[] }
     }
 
-    /// Returns the worst that any server says about each kind of password.
+    /// Returns, for each kind of password, the most restrictive result of any server.
     pub(super) fn refusals(&self) -> Refusals {
         self.reports().iter().map(|report| report.refusals).fold(Refusals::default(), |one, other| Refusals {
             spent: one.spent.max(other.spent),
@@ -64,7 +64,8 @@ impl Account {
         })
     }
 
-    /// Returns the widest stop. A replica that lacks a change of the password shows one that has ended at the others.
+    /// Returns the block that covers the most sources. A replica that has not received a password change may still show
+    /// a block that has ended at the other servers.
     pub fn stop(&self) -> Option<&StopReport> {
         if let Self::Hidden { stop } = self {
             return stop.as_ref();
@@ -77,7 +78,8 @@ impl Account {
         self.reports().iter().find_map(|report| report.server.product)
     }
 
-    /// Returns true if only domain controllers were read that show no failures but their own.
+    /// Returns true if every domain controller that was read reports only its own failures, because none is the PDC
+    /// emulator.
     pub(super) fn lacks_pdc_emulator(&self) -> bool {
         let has = |role| self.reports().iter().any(|report| report.server.is_pdc_emulator == Some(role));
         has(false) && !has(true)
@@ -94,7 +96,7 @@ impl Account {
 }
 
 impl Protection {
-    /// Asks the judge as a bind would.
+    /// Evaluates the account with the same judge that decides real binds.
     pub fn of(account: &AccountView<'_>) -> Self {
         let forecast = account.forecast();
         let held_back = match forecast.unknown.now {
@@ -108,10 +110,11 @@ impl Protection {
     }
 }
 
-/// The attempt that is kept for the owner is no obstacle while only devices fail, or she can use the password of her last login.
+/// Returns true if a user may be typing passwords. Reserving the last attempt for the user is no obstacle while only
+/// devices fail, or while the user can log in with the password of the last login.
 fn may_be_typing(record: &Record) -> bool {
     match record.last_success() {
-        // The record has a success one tick after it was sent.
+        // The record dates a success one tick after its bind was sent.
         Some(at) => record.held_back().any(|held| held.at.next() >= at && !held.presented.is_stale),
         None => record.attempts_since_success().any(|presented| !presented.is_stale),
     }
@@ -138,9 +141,11 @@ fn refusals(forecast: &Forecast, account: &AccountView<'_>) -> Refusals {
 }
 
 impl AccountReport {
-    /// Leaves out what the proxy would refuse by this server's counter, because the next password goes elsewhere.
+    /// Omits the rejections that this server's failure count would cause, because the next password goes to another
+    /// server.
     ///
-    /// Alice has failed three times at DC2, and has since logged in at DC1. DC2 goes on showing 3, but holds nothing back.
+    /// Alice has failed three times at DC2, and has since logged in at DC1. DC2 still shows 3 failures, but no password
+    /// is throttled because of them.
     pub fn of_spare(self) -> Self {
         Self { held_back: None, refusals: Refusals::default(), stop: None, ..self }
     }

@@ -14,12 +14,12 @@ use crate::api::{AccountReport, Offender, SourceKey};
 pub(super) enum Seen<'a> {
     Guesses(Guessing<'a>),
     OldPassword(OldPasswords<'a>),
-    /// Too few to tell more than the time since the last one, in seconds.
+    /// Too few failures to identify a cause. Holds the seconds since the last one.
     Few(u64),
     Nothing(&'a Coverage),
 }
 
-/// More passwords have come than the user accounts for.
+/// More different passwords were sent than the user alone would explain.
 #[derive(Clone, Debug)]
 pub(super) struct Guessing<'a> {
     /// The time since the last guess, if the guessing has ended.
@@ -36,13 +36,14 @@ const GUESSING_ENDS_AFTER_SECONDS: u64 = 300;
 pub(super) enum Cause<'a> {
     Guesses,
     OldPassword(OldPasswords<'a>),
-    /// An old password has caused some of the failures, and the others did not pass here.
+    /// An old password has caused some of the failures, and the others bypassed the proxy.
     OldPasswordAndElsewhere(OldPasswords<'a>),
     /// Enough logins were refused around the moment of the lock, and the lock hides whether their passwords were wrong.
     RefusedAtLock,
-    /// Failures passed here, but fewer than the lock took.
+    /// Some failures passed through the proxy, but too few to cause the lockout.
     TooFew,
-    /// The record covers the time of all its failures, and has none. Logins may have failed here while it was in force.
+    /// The proxy's record covers the whole period that led to the lockout, and contains no failures. Logins may have
+    /// failed through the proxy during the lockout.
     Elsewhere {
         has_later_ones: bool,
     },
@@ -77,12 +78,13 @@ impl Failures {
         last.map_or(Seen::Nothing(&self.coverage), Seen::Few)
     }
 
-    /// `has_one_server`: a login resets the counter only at the server that it reaches.
+    /// Determines the cause of a lockout. `has_one_server` matters because a login resets the failure count only at the
+    /// server that it reaches.
     pub(super) fn cause(&self, lock: &AccountReport, has_one_server: bool) -> Cause<'_> {
         let period = Period::of(lock, self, has_one_server);
         let mut recent = Recent::within(self, period.max_age.as_secs());
 
-        // A locked account refuses the right password too, so that its owner looks like a device with an old one.
+        // A locked account rejects the correct password too, so its user looks like a device with an old password.
         let has_later_ones = recent.devices.iter().any(|device| period.is_after_lock(device.first_seen_seconds_ago));
         recent.devices.retain(|device| !period.is_after_lock(device.first_seen_seconds_ago));
         let Recent { devices, remembered, .. } = &recent;
@@ -105,7 +107,8 @@ impl Failures {
         } else if forwarded >= needed && self.history.refused_at_lock.is_some_and(|age| age < period.max_age) {
             Cause::RefusedAtLock
         } else if !period.is_covered_by(&self.coverage) {
-            // In shadow mode, the cache has only the first failure of Alice's phone. The others went with a member's table.
+            // In shadow mode, the cache has only the first failure of Alice's phone. The later ones were lost with a
+            // member's device table.
             Cause::Unknown(&self.coverage)
         } else if forwarded + MIN_EXTERNAL_FAILURES <= needed && passed > 0 && senders(&old).any(has_failed_in_period) {
             Cause::OldPasswordAndElsewhere(old)
@@ -116,7 +119,7 @@ impl Failures {
         }
     }
 
-    /// Returns the sources whose failures have caused a lock. A source may come more than once.
+    /// Returns the sources whose failures have caused a lockout. A source may appear more than once.
     pub(super) fn sources_of_lock(
         &self,
         lock: &AccountReport,
@@ -134,8 +137,9 @@ impl Failures {
         let may_count = |device: &&Offender| period.overlaps(device) && device.checked_failures() > 0;
         let mut devices: Vec<&Offender> = self.devices.iter().filter(may_count).collect();
 
-        // A device has one total, however long ago its failures were. Alice's phone may have cost one last week and has been
-        // refused here since, so an earlier device is named only if the new ones do not explain the lock.
+        // A device has a single failure total, however old its failures are. Alice's phone may have caused one failure
+        // last week and been rejected by the proxy since. So a device that was seen earlier is named only if the new
+        // devices do not explain the lockout.
         let is_earlier = |device: &Offender| device.first_seen_seconds_ago >= period.max_age.as_secs();
         devices.sort_by_key(|device| (is_earlier(device), !fits_cause(device), Reverse(device.checked_failures())));
         let mut unexplained = u64::from(failures_needed(lock));

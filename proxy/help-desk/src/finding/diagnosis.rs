@@ -17,13 +17,13 @@ use crate::api::{AccountReport, Finding, HeldBack, Offender, Refusals, Remedy};
 pub struct Diagnosis<'a> {
     pub account: &'a Account,
     pub(super) failed: &'a Failures,
-    /// What holds for a source that is not stopped.
+    /// The diagnosis for a source that is not blocked.
     pub(super) case: Case<'a>,
     pub refusals: Refusals,
-    /// Set if failures seem to have come another way.
+    /// Set if some failures seem to have bypassed the proxy.
     pub(super) external: Option<ExternalFailures<'a>>,
     pub(super) may_lack_repeats: bool,
-    /// Set only if no read of the account knows better.
+    /// The directory's last answer to a bind. Set only if no account read provides better information.
     pub(super) last_answer: Option<LastAnswer>,
 }
 
@@ -40,7 +40,7 @@ pub(super) enum Case<'a> {
     Down,
 }
 
-/// An obstacle that only the owner or an administrator of the directory can remove.
+/// An obstacle that only the user or an administrator of the directory can remove.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Bar {
     Disabled,
@@ -72,7 +72,8 @@ impl Unknown<'_> {
 }
 
 impl<'a> Case<'a> {
-    /// Returns the worst that any server says. The report of a spare has its locks, but holds nothing back.
+    /// Returns the most severe state that any server reports. A spare server's report counts for lockouts, but not for
+    /// throttling.
     fn of(account: &'a Account, failed: &'a Failures) -> Self {
         let unknown = |why| Self::Unknown(why, failed.seen());
         let (reports, unread) = match account {
@@ -88,8 +89,8 @@ impl<'a> Case<'a> {
             let is_held_back = reports.iter().any(|report| report.held_back == Some(passwords));
             is_held_back.then(|| Self::HeldBack { passwords, seen: failed.seen() })
         };
-        // A domain controller counts only its own failures. By its counter of 1, a single typo would explain a lock that
-        // took five, so the highest counter is used, which is that of the PDC emulator.
+        // A domain controller counts only its own failures. With its count of 1, a single typo would seem to explain a
+        // lockout that took five failures, so the highest counter is used, which is that of the PDC emulator.
         let lock = reports.iter().filter(|report| report.locked).min_by_key(|report| Reverse(report.failures));
         barred(Bar::Disabled, |report| report.disabled)
             .or_else(|| lock.map(|lock| Self::Locked(lock, failed.cause(lock, account.has_one_server()))))
@@ -123,7 +124,8 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// Adds what the soft lockout does with a name whose account is missing or hidden. It counts those failures itself.
+    /// Adds how soft lockout treats a name whose account is missing or hidden. Soft lockout counts the failures of such
+    /// a name itself.
     #[must_use]
     pub fn without_account(self, protection: Protection) -> Self {
         if matches!(self.case, Case::Down) {
@@ -133,7 +135,7 @@ impl<'a> Diagnosis<'a> {
         Self { case: protection.held_back.map_or(self.case, held_back), refusals: protection.refusals, ..self }
     }
 
-    /// Adds that the servers hang. Binds hang with them, whatever the soft lockout would do.
+    /// Records that the servers do not respond. Binds then hang too, whatever soft lockout would do.
     #[must_use]
     pub fn without_response(self) -> Self {
         if matches!(self.case, Case::Down) {
@@ -142,19 +144,20 @@ impl<'a> Diagnosis<'a> {
         Self { case: Case::Unknown(Unknown::Silent, self.failed.seen()), ..self }
     }
 
-    /// Adds that a password may have been repeated without a trace.
+    /// Records that a password may have been repeated without the repetition being recorded.
     #[must_use]
     pub fn with_lost_repeats(self) -> Self {
         Self { may_lack_repeats: true, ..self }
     }
 
-    /// Adds what the directory has answered to a bind since the last login, unless a read of the account knows better.
+    /// Adds what the directory has answered to a bind since the last login, unless a read of the account provides
+    /// better information.
     #[must_use]
     pub fn after_answer(self, obstacle: Obstacle, age: Duration) -> Self {
         let last_answer = LastAnswer::of(obstacle, age);
         match &self.case {
             Case::Unknown(unknown, _) if unknown.lacks_account() => Self { last_answer, ..self },
-            // The read shows that Alice may log in only at some hosts, but not whether the proxy's is among them.
+            // The read shows that Alice may log in only at some hosts, but not whether the proxy's host is among them.
             Case::Unknown(..) if obstacle != Obstacle::Locked => Self { last_answer, ..self },
             Case::Open(_) if matches!(obstacle, Obstacle::Idle | Obstacle::Restricted | Obstacle::Unknown) => {
                 let unsure = Unknown::Unsure("the entry does not show whether that is still the case");
@@ -179,7 +182,8 @@ impl<'a> Diagnosis<'a> {
         self.failed.last_login.is_some() && !self.refusals.is_last_login_refused
     }
 
-    /// Adds that a sprayed password of the account was refused. What keeps every password out remains the finding.
+    /// Records that a sprayed password was rejected for the account. A condition that rejects every password still
+    /// takes precedence as the finding.
     #[must_use]
     pub fn after_spray_refusal(self) -> Self {
         match self.case {
@@ -188,7 +192,8 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// Returns true if the right password would not get in without the proxy either. That comes before a stop.
+    /// Returns true if the correct password would be rejected without the proxy too. This takes precedence over a
+    /// block.
     pub(super) fn is_refused_by_directory(&self) -> bool {
         match self.case {
             Case::Locked(..) | Case::Barred(_) | Case::Missing | Case::Down => true,
@@ -220,7 +225,8 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// Returns whether the right password lets its owner in, or `None` if that is not known or depends on the application.
+    /// Returns whether the user can log in with the correct password, or `None` if that is not known or depends on the
+    /// application.
     pub fn can_log_in(&self) -> Option<bool> {
         if let Some(stop) = self.account.stop()
             && !self.is_refused_by_directory()

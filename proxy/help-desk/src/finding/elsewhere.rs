@@ -1,4 +1,4 @@
-//! Puts into words that failures have come another way, and where to look for them.
+//! Describes failures that have bypassed the proxy, and where to look for them.
 
 use super::diagnosis::{Case, Diagnosis};
 use super::external_failures::{Counter, ExternalFailures};
@@ -21,7 +21,7 @@ impl Diagnosis<'_> {
         })
     }
 
-    /// Returns the steps that lead to failures which are not known here.
+    /// Returns the steps for tracing failures that the proxy has not seen.
     pub(super) fn steps_elsewhere(&self, places: &[Place]) -> Vec<String> {
         let has_unexplained_lock = matches!(&self.case, Case::Locked(_, cause) if !cause.is_known());
         let mut steps: Vec<String> = self.external.iter().flat_map(|_| places).map(look_at).collect();
@@ -36,7 +36,7 @@ impl Diagnosis<'_> {
 }
 
 impl ExternalFailures<'_> {
-    /// Returns both numbers, as a clause.
+    /// Returns the directory's and the proxy's failure counts, as a clause.
     pub(super) fn in_words(self) -> Option<String> {
         let count = match self.counter {
             Counter::Exactly(count) => counted(count.into(), "failure"),

@@ -1,7 +1,7 @@
 //! Compares the directory's failure counter with the failures that the members have forwarded.
 //!
-//! No member keeps the time of every failure, so their number is an estimate. In doubt a failure counts as forwarded:
-//! the help desk must not search the Wi-Fi for a device that comes through the proxy.
+//! No member keeps the time of every failure, so their number is an estimate. When in doubt, a failure counts as
+//! forwarded: the help desk must not search the Wi-Fi for a device that comes through the proxy.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -10,11 +10,11 @@ use super::account::Account;
 use super::failures::{CLOCKS_DIFFER_SECONDS, Coverage, Failures, failures_needed};
 use crate::api::{AccountReport, Offender};
 
-/// One failure more is just a typo.
+/// A single unexplained failure is probably just a typo.
 pub(super) const MIN_EXTERNAL_FAILURES: u64 = 2;
-/// The history of an account has lost no failure of this last stretch of time, ...
+/// The history of an account has every failure that is at most this old, ...
 const HISTORY_MAX_AGE: Duration = Duration::from_secs(86_400);
-/// ... unless more wrong passwords than this have displaced it.
+/// ... unless more than this many incorrect passwords have displaced it.
 const HISTORY_PASSWORDS: usize = 8;
 
 /// Proof that the directory has counted clearly more failures than the members know of.
@@ -22,7 +22,7 @@ const HISTORY_PASSWORDS: usize = 8;
 pub(super) struct ExternalFailures<'a> {
     pub(super) counter: Counter,
     pub(super) forwarded: u64,
-    /// Set if the members may have forwarded more than they know.
+    /// Set if the members may have forwarded more failures than they have recorded.
     pub(super) gap: Option<&'a Coverage>,
 }
 
@@ -61,13 +61,13 @@ impl<'a> ExternalFailures<'a> {
     }
 }
 
-/// The stretch of time from which a server's counter may have failures.
+/// The period whose failures a server's failure count may include.
 pub(super) struct Period<'a> {
-    /// Every failure that it counts is at most this old.
+    /// Every failure that the server counts is at most this old.
     pub(super) max_age: Duration,
     /// Set if the account is locked. The directory then refuses every password, and counts none.
     lock: Option<&'a AccountReport>,
-    /// True unless the server shows that its last failure is a while ago.
+    /// True unless the server shows that its last failure happened a while ago.
     may_have_fresh_failure: bool,
 }
 
@@ -90,12 +90,12 @@ impl<'a> Period<'a> {
         Self { max_age, lock: Some(report).filter(|report| report.locked), may_have_fresh_failure }
     }
 
-    /// Returns true if the tables of devices reach back to its beginning.
+    /// Returns true if the device tables reach back to the beginning of this period.
     pub(super) fn is_covered_by(&self, coverage: &Coverage) -> bool {
         matches!(coverage, Coverage::Exact(covered) if self.max_age <= *covered)
     }
 
-    /// Returns true if the account was certainly locked so many seconds ago.
+    /// Returns true if the account was certainly locked the given number of seconds ago.
     pub(super) fn is_after_lock(&self, seconds_ago: u64) -> bool {
         let locked_ago = self.lock.and_then(|lock| lock.last_failure_seconds_ago);
         Some(seconds_ago.saturating_add(CLOCKS_DIFFER_SECONDS)) < locked_ago
@@ -129,15 +129,17 @@ fn by_cache(failed: &Failures, period: &Period<'_>) -> u64 {
     by_name.into_values().max().unwrap_or(0)
 }
 
-/// A device has one total of forwarded failures, however long ago they were. Alice's phone may have cost five last
-/// month and has been refused here since, and those five must not hide today's failures on the Wi-Fi.
+/// A device has one total of forwarded failures, however long ago they were. Alice's phone may have caused five
+/// failures last month and been rejected by the proxy since, and those five must not hide today's failures on the
+/// Wi-Fi.
 fn by_devices(failed: &Failures, period: &Period<'_>, has_dated_failure: bool) -> u64 {
     let is_quiet = !has_dated_failure && history_covers(failed, period);
     let is_new = |device: &Offender| device.first_seen_seconds_ago < period.max_age.as_secs();
-    // What another member has forwarded a moment ago is in its table, but may still be on its way to this history.
+    // A failure that another member forwarded a moment ago is in that member's device table, but may not have reached
+    // this history yet.
     let is_fresh =
         |device: &Offender| period.may_have_fresh_failure && device.last_seen_seconds_ago <= CLOCKS_DIFFER_SECONDS;
-    // Shadow mode forwards each try of a phone, and only its first is in the history.
+    // Shadow mode forwards every attempt of a phone, but only the first is in the history.
     let is_undated = |device: &Offender| device.is_in_shadow || is_new(device) || is_fresh(device);
     let may_count = |device: &&Offender| period.overlaps(device) && (!is_quiet || is_undated(device));
     let active = failed.devices.iter().filter(may_count);
@@ -152,11 +154,12 @@ fn by_devices(failed: &Failures, period: &Period<'_>, has_dated_failure: bool) -
 /// Returns true if a failure that was forwarded in this period would be in the history.
 fn history_covers(failed: &Failures, period: &Period<'_>) -> bool {
     let refused = &failed.history.refused;
-    // A member of an early release shares no history.
+    // A member that has not answered may have forwarded the failure.
     if matches!(failed.coverage, Coverage::Untold(_)) {
         return false;
     }
-    // If a read fails, a try at the locked account is taken for a failure, and replaces the earlier one of its password.
+    // If an account read fails, an attempt at the locked account is mistaken for a failure, and replaces the earlier
+    // failure of the same password.
     let may_have_replaced = refused.iter().any(|age| period.is_after_lock(age.as_secs()));
     if may_have_replaced || failed.history.refused_at_lock.is_some_and(|age| age < period.max_age) {
         return false;

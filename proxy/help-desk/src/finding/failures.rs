@@ -9,24 +9,24 @@ use super::history::History;
 use crate::api::{AccountReport, ExplainedEntry, Offender};
 use crate::words::length;
 
-/// A directory tells its times in whole seconds, and the ages here are rounded too.
+/// A directory reports times in whole seconds, and the proxy's ages are rounded too.
 pub(super) const CLOCKS_DIFFER_SECONDS: u64 = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failures {
-    /// From the tables of devices, which a crash empties and busier devices displace.
+    /// From the device tables, which are emptied by a crash, and in which busier devices evict others.
     pub devices: Vec<Offender>,
-    /// From the cache, which outlasts both, but knows no devices.
+    /// From the cache, which survives crashes and eviction of devices, but does not identify devices.
     pub remembered: Vec<WrongPassword>,
-    /// The time since the last login, if its password is still known as right.
+    /// The time since the last login, if its password is still known-good.
     pub last_login: Option<Duration>,
     pub coverage: Coverage,
     pub history: History,
 }
 
 impl Failures {
-    /// Returns true if a wrong password is older than the tables of devices, and they are younger than a day. After a
-    /// crash, Alice's phone looks like one typing error until its next try.
+    /// Returns true if an incorrect password is older than the device tables, and the tables are less than a day old.
+    /// After a crash, Alice's phone looks like a single typo until its next attempt.
     pub(super) fn may_lack_repeats(&self) -> bool {
         match self.coverage {
             Coverage::Exact(covered) => {
@@ -37,7 +37,8 @@ impl Failures {
         }
     }
 
-    /// The age is in whole seconds. Within the first one, the password is older if no device has it.
+    /// The age is in whole seconds. Within the first second, the password counts as older than the tables if no device
+    /// has sent it.
     fn is_older_than(&self, covered: Duration, password: &WrongPassword) -> bool {
         password.age_seconds > covered.as_secs()
             || (password.age_seconds == covered.as_secs() && self.devices.is_empty())
@@ -46,18 +47,18 @@ impl Failures {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WrongPassword {
-    /// The name that it came with, if that is known.
+    /// The bind name that the password was sent with, if known.
     pub name: Option<ShortHash>,
-    /// The time since the directory last refused it.
+    /// The time since the directory last rejected the password.
     pub age_seconds: u64,
-    /// The time since it last came, if every member tells that.
+    /// The time since the password was last sent, if every member reports that.
     pub last_try_seconds_ago: Option<u64>,
     pub bits: PasswordCounter,
-    /// Times that the directory refused it.
+    /// How often the directory rejected the password.
     pub failures: u32,
-    /// Times that the cache refused it.
+    /// How often the cache rejected the password.
     pub hits: u64,
-    /// False if its next try reaches the directory.
+    /// False if the next attempt with the password would reach the directory.
     pub is_still_refused: bool,
 }
 
@@ -94,16 +95,16 @@ impl From<&ExplainedEntry> for WrongPassword {
 /// How complete the tables of devices are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Coverage {
-    /// Every member has every failure of this last stretch of time.
+    /// Every member has recorded every failure within this most recent period.
     Exact(Duration),
-    /// These members did not answer, or have a version that does not tell.
+    /// These members did not answer, or run a version that does not report its coverage.
     Untold(Vec<String>),
     /// SASL logins have failed, whose names the proxy does not see.
     Nameless,
 }
 
 impl Coverage {
-    /// Says why it may lack a failure.
+    /// Explains why the device tables may lack a failure.
     pub(super) fn gap(&self) -> String {
         match self {
             Self::Exact(time) => format!("bindproxy has a full record of only the last {}", length(time.as_secs())),
@@ -113,7 +114,8 @@ impl Coverage {
     }
 }
 
-/// Returns the counter, or else the failures that a lock takes: the count ends with its window, which a lock may outlast.
+/// Returns the failure count, or else the lockout threshold. Failures stop counting after the observation window, which
+/// a lockout may outlast.
 pub(super) fn failures_needed(report: &AccountReport) -> u32 {
     Some(report.failures).filter(|failures| *failures > 0).or(report.max_failures).unwrap_or(2)
 }

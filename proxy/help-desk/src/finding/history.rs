@@ -18,14 +18,14 @@ pub struct History {
     pub held_back: Vec<HeldBackPassword>,
 }
 
-/// A password that the soft lockout has held back, and that the directory has neither refused nor accepted.
+/// A password that the soft lockout has throttled, and that the directory has neither rejected nor accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeldBackPassword {
-    /// The time since its last try.
+    /// The time since the password's last attempt.
     pub age: Duration,
     /// Stops growing at 255.
     pub tries: u8,
-    /// True if it is from before the last change of the password.
+    /// True if the password is from before the last password change.
     pub is_stale: bool,
 }
 
@@ -43,7 +43,7 @@ impl History {
         Self {
             refused: record.failures().map(|(at, _)| now.since(at)).collect(),
             refused_at_lock: record.refused_at_lock().map(|at| now.since(at)),
-            // The record has a success one tick after it was sent.
+            // The record dates a success one tick after its bind was sent.
             last_success: record.last_success().map(|at| now.next().since(at)),
             held_back: held_back.collect(),
         }

@@ -1,4 +1,5 @@
-//! Puts into words what the directory has answered about an account, where no read tells. It may have changed since.
+//! Describes the directory's last answer to a bind, for use when no account read shows the state. The state may have
+//! changed since.
 
 use std::time::Duration;
 

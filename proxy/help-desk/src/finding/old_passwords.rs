@@ -1,9 +1,9 @@
-//! Puts into words which devices send an old password, and how to find them.
+//! Describes which devices send an old password, and how to find them.
 
 use super::repeats::{OldPassword, OldPasswords};
 use crate::api::Offender;
 
-/// The most devices that get a step of their own.
+/// The maximum number of devices that each get a separate step.
 pub(super) const MAX_STEPS: usize = 5;
 
 pub(super) fn still_sending(old: &OldPasswords<'_>) -> String {

@@ -1,4 +1,4 @@
-//! Tells the devices that repeat a wrong password from guesses, and from an owner's typing errors.
+//! Distinguishes devices that repeat an incorrect password from an attacker's guesses and from a user's typos.
 
 use std::collections::HashMap;
 
@@ -8,13 +8,13 @@ use super::failures::{Failures, WrongPassword};
 use super::history::HeldBackPassword;
 use crate::api::{FEW_PASSWORDS, Offender, Origin, STORED_PASSWORD_TRIES};
 
-/// More stored passwords than this are a list that somebody goes through again and again.
+/// More repeated passwords than this indicate an attacker who cycles through a list, rather than devices.
 const MAX_STORED_PASSWORDS: u32 = 6;
 
 /// The devices that repeat a wrong password.
 #[derive(Clone, Debug)]
 pub(super) struct OldPasswords<'a> {
-    /// One for each password, and at least one for each place.
+    /// The estimated number of devices: one for each password, and at least one for each place.
     pub(super) devices: u32,
     pub(super) places: Vec<OldPassword<'a>>,
     /// True if the cache has more old passwords than these places account for.
@@ -29,7 +29,7 @@ pub(super) struct OldPassword<'a> {
     pub(super) devices: u32,
 }
 
-/// The failures of the last stretch of time.
+/// The failures within a recent period.
 pub(super) struct Recent<'a> {
     all: &'a Failures,
     seconds: u64,
@@ -44,7 +44,7 @@ impl<'a> Recent<'a> {
         Self { all, seconds, devices: devices.collect(), remembered: remembered.copied().collect() }
     }
 
-    /// Returns true if more passwords have come than devices, two typing errors and the right one account for.
+    /// Returns true if more passwords were sent than the devices, two typos, and the correct password can explain.
     pub(super) fn are_guesses(&self) -> bool {
         let (cached, held_often) = self.stored();
         let is_guessing =
@@ -67,11 +67,12 @@ impl<'a> Recent<'a> {
         !self.are_guesses() && self.devices.iter().all(|device| device.wrong_passwords() <= most)
     }
 
-    /// The cache tells whether there is an old password, and the tables of devices add where it comes from. They decide
-    /// alone only where the cache does not count the tries: in shadow mode, and after a flush.
+    /// The cache shows whether there is an old password, and the device tables add where it comes from. The tables
+    /// alone decide only when the cache does not count the attempts: in shadow mode, and after a flush.
     pub(super) fn old_passwords(&self) -> OldPasswords<'a> {
-        // Alice's phone has tried twice, and a full table has dropped it. The cache then knows more tries (its hits and the
-        // first failure) than the tables list. Two from one source make an old password, so assume that they were.
+        // Suppose that Alice's phone has tried twice, and a full table has evicted it. The cache then counts more
+        // attempts (its hits and the first failure) than the tables list. Two attempts from one source indicate an old
+        // password, so assume that both came from one source.
         let listed_tries: u64 = self.all.devices.iter().map(Offender::certain_failures).sum();
         let is_old = |password: &&WrongPassword| is_stored(password) || password.hits >= listed_tries.max(1);
         let old: Vec<&WrongPassword> = self.tried().filter(is_old).collect();
@@ -82,8 +83,8 @@ impl<'a> Recent<'a> {
         Self::devices_of(&old, &senders)
     }
 
-    /// Like [`Self::old_passwords`], with more evidence required: an attacker may send each guess twice, and the bits of
-    /// many guesses look like any password.
+    /// Like [`Self::old_passwords`], with more evidence required: an attacker may send each guess twice, and a sketch
+    /// of many guesses seems to contain every password.
     pub(super) fn old_passwords_beside_guesses(&self) -> OldPasswords<'a> {
         let mut old: Vec<&WrongPassword> = self.tried().filter(|password| keeps_coming(password)).collect();
         if most_of_one_name(old.iter().copied()) > MAX_STORED_PASSWORDS {
@@ -140,7 +141,7 @@ impl<'a> Recent<'a> {
         }
     }
 
-    /// Returns the cached passwords that have come in this stretch of time, however long ago the directory refused them.
+    /// Returns the cached passwords that were sent in this period, however long ago the directory refused them.
     fn tried(&self) -> impl Iterator<Item = &'a WrongPassword> {
         self.all
             .remembered
@@ -148,9 +149,10 @@ impl<'a> Recent<'a> {
             .filter(|password| password.last_try_seconds_ago.is_none_or(|ago| ago <= self.seconds))
     }
 
-    /// Returns the numbers of passwords that keep coming, and are in the cache or only held back.
+    /// Returns how many repeatedly sent passwords are cached, and how many are only throttled.
     fn stored(&self) -> (u32, u32) {
-        // A mended device counts too: the totals of its address still have its password, which is no guess.
+        // A device that has been fixed counts too: the totals of its address still include its old password, which is
+        // not a guess.
         let cached = most_of_one_name(self.all.remembered.iter().filter(|password| is_stored(password)));
         let held_often = self.held_back(|held| u64::from(held.tries) >= STORED_PASSWORD_TRIES);
         if cached + held_often > MAX_STORED_PASSWORDS { (0, 0) } else { (cached, held_often) }
@@ -162,7 +164,7 @@ impl<'a> Recent<'a> {
     }
 }
 
-/// Returns true if the password has come more often than a user retypes it, or an attacker repeats a guess.
+/// Returns true if the password was sent more often than a user retypes it, or an attacker repeats a guess.
 fn keeps_coming(password: &WrongPassword) -> bool {
     password.hits.saturating_add(password.failures.into()) > 2
 }

@@ -1,8 +1,8 @@
 //! Says what to do if a password that the proxy refuses is the right one after all.
 //!
-//! An access rule or a password backend that was down makes the directory refuse a right password like a wrong one. That is
-//! rare, and a phone with an old password is not. So the advice is a step only if something speaks for it, and otherwise a
-//! note among the details.
+//! An access rule, or an outage of the password backend, makes the directory reject a correct password as if it were
+//! incorrect. That is rare, whereas a phone with an old password is common. So the advice is shown as a step only if
+//! there is evidence for it, and otherwise as a note in the details.
 
 use super::cause::Seen;
 use super::diagnosis::{Case, Diagnosis};
@@ -53,8 +53,8 @@ impl Diagnosis<'_> {
         if self.refusals.has_failed_after_login { Advice::Step(text) } else { Advice::Note(text) }
     }
 
-    /// The proxy sees neither the end of a lock nor a new password, and goes on refusing what failed before them. But if Alice
-    /// has logged in since, she has a password that works.
+    /// The proxy sees neither the end of a lockout nor a password change, and keeps rejecting the passwords that failed
+    /// before them. But if Alice has logged in since, she has a password that works.
     fn advice_without_account(&self) -> Option<Advice> {
         let refused = self.failed.remembered.iter().filter(|password| password.is_still_refused);
         let last_failure_seconds_ago = refused.map(|password| password.age_seconds).min()?;

@@ -138,7 +138,7 @@ impl Diagnosis<'_> {
         }
     }
 
-    /// Returns the part of the sentence that tells the cause of a lock, to stand by itself.
+    /// Returns the part of the sentence that states the cause of a lockout, worded to stand alone.
     pub fn cause(&self) -> Option<String> {
         let Case::Locked(_, cause) = &self.case else { return None };
         Some(capitalised(&in_words(cause)))
@@ -149,7 +149,8 @@ impl Diagnosis<'_> {
         let Some(stop) = self.account.stop() else { return self.steps_without_stop(who, places) };
         let mut steps = self.steps_of_stop(stop, &shortened(who));
         if self.is_refused_by_directory() {
-            // The first step of a stop asks the owner, as that of a lock by guesses does.
+            // The first step for a block is to ask the user, which is also the first step for a lockout caused by
+            // guesses.
             if matches!(self.case, Case::Locked(_, Cause::Guesses)) {
                 steps.remove(0);
             }
@@ -187,7 +188,7 @@ impl Diagnosis<'_> {
             (Case::Barred(Bar::MustChangePassword | Bar::PasswordExpired), Some(remedy)) => {
                 steps.insert(0, format!("First {}.", self.advice(remedy)));
             }
-            // This comes after the search for the cause, which would lock the account again.
+            // Unlocking comes after the search for the cause, because the cause would lock the account again.
             (Case::Locked(lock, cause), _) if !cause.is_known() => {
                 let wait = if lock.locked_until.is_some() { ", or wait until the lockout ends" } else { "" };
                 let unlock = format!(
@@ -380,7 +381,7 @@ fn locked(who: &str, lock: &AccountReport) -> String {
         None if lock.max_failures.is_some() => {
             format!("{who} is locked out until an administrator unlocks the account")
         }
-        // Without the policy, a lock with an end looks like one without.
+        // Without the lockout policy, a temporary lockout looks like a permanent one.
         None => format!("{who} is locked out"),
     }
 }
@@ -421,7 +422,7 @@ fn about(seen: &Seen<'_>, who: &str) -> Vec<String> {
     }
 }
 
-/// Writes the rest of a lock or a stop, as in `for 23 minutes, until 2026-12-22 14:31 UTC`.
+/// Writes the remaining time of a lockout or a block, as in `for 23 minutes, until 2026-12-22 14:31 UTC`.
 pub(super) fn for_and_until(seconds: u64, until: &str) -> String {
     format!("for {}, until {}", exact_length(seconds), minute_of(until))
 }

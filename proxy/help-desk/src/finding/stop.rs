@@ -1,4 +1,4 @@
-//! Puts into words that the limit on guessing has stopped some sources of an account, or all.
+//! Describes that the guess limit has blocked some or all sources for an account.
 
 use std::net::Ipv6Addr;
 
@@ -8,7 +8,7 @@ use super::sentence::{FLUSH, for_and_until};
 use crate::api::{HeldBack, StopReport, StoppedSource};
 use crate::words::{number, shortened};
 
-/// The most sources that a sentence names.
+/// The maximum number of sources that a sentence names.
 const MAX_NAMED: usize = 3;
 
 impl StopReport {
@@ -18,7 +18,7 @@ impl StopReport {
         format!("{} {time}, because too many different passwords {how}.", self.headline(who))
     }
 
-    /// Says where the account is stopped, as in `through Webmail`.
+    /// Says where the account is blocked, as in `through Webmail`.
     pub fn place(&self) -> String {
         if self.all_sources {
             return "to any application that uses bindproxy".to_owned();
@@ -36,7 +36,7 @@ impl StopReport {
 }
 
 impl Diagnosis<'_> {
-    /// Says where the right password is refused, and what holds everywhere else.
+    /// Says from which sources the correct password is rejected, and what applies to all other sources.
     pub(super) fn sentence_of_stop(&self, stop: &StopReport, who: &str) -> String {
         let time = for_and_until(stop.remaining_seconds, &stop.until);
         let place = stop.place();
@@ -54,13 +54,13 @@ impl Diagnosis<'_> {
         }
     }
 
-    /// Returns the beginning of the sentence, if that is about a stop.
+    /// Returns the beginning of the sentence, if the sentence is about a block.
     pub fn headline(&self, who: &str) -> Option<String> {
         self.account.stop().filter(|_| !self.is_refused_by_directory()).map(|stop| stop.headline(who))
     }
 
     fn other_applications(&self, stop: &StopReport, who: &str) -> String {
-        // Behind a mesh, the wiki has the address of the webmail, and is stopped with it.
+        // Behind a service mesh, the wiki has the same address as the webmail, and is blocked together with it.
         let are_all_named = stop.sources.iter().all(|source| source.is_application);
         let others = if are_all_named { "Other applications" } else { "Applications at other addresses" };
         let rest = match (&self.case, self.last_login_passes()) {
@@ -106,7 +106,7 @@ fn name(StoppedSource { source, source_name, is_application, hint: _ }: &Stopped
     }
 }
 
-/// Returns the /64 of an IPv6 address, because all of it is stopped.
+/// Returns the /64 of an IPv6 address, because the whole network is blocked.
 fn stopped_addresses(source: &str) -> String {
     match source.parse::<Ipv6Addr>() {
         Ok(address) => format!("{}/64", Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64))),

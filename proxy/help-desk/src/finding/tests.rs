@@ -21,7 +21,7 @@ fn device(suppressed: u64, forwarded: u64, passwords: u32) -> Offender {
     }
 }
 
-/// The same device, if so many of its binds and passwords were only held back.
+/// Returns `device` with the given numbers of throttled binds and unchecked passwords.
 fn held_back(held_back: u64, unchecked_passwords: u32, device: Offender) -> Offender {
     Offender { held_back, unchecked_passwords, ..device }
 }
@@ -71,7 +71,7 @@ fn sentence(account: &Account, failed: &Failures) -> String {
 }
 
 #[test]
-fn the_sentence_about_an_open_account_names_its_failures() {
+fn the_sentence_about_an_unlocked_account_describes_its_failures() {
     const NOTHING: &str = "Alice can log in. Nothing is wrong here.";
     const OLD: &str = "Alice can log in. One device still sends an old password.";
     const GUESSES: &str = "Alice can log in. Someone is trying different passwords.";
@@ -97,7 +97,7 @@ fn the_sentence_about_an_open_account_names_its_failures() {
 }
 
 #[test]
-fn guessing_ends_with_a_pause_and_repeated_guesses_are_no_devices() {
+fn guessing_ends_after_a_pause_and_repeated_guesses_are_not_taken_for_devices() {
     let mut failed = failed(&[device(5, 5, 5)], &[1; 5]);
     failed.remembered.iter_mut().for_each(|password| password.hits = 1);
     assert_eq!(sentence(&account(|_| {}), &failed), "Alice can log in. Someone is trying different passwords.");
@@ -108,7 +108,7 @@ fn guessing_ends_with_a_pause_and_repeated_guesses_are_no_devices() {
 }
 
 #[test]
-fn each_device_has_its_step() {
+fn each_device_with_an_old_password_gets_its_own_next_step() {
     let failed = failed(&["a", "b", "c"].map(|source| from(source, device(5, 1, 1))), &[1, 1, 1]);
     let open = account(|_| {});
     assert_eq!(sentence(&open, &failed), "Alice can log in. 3 devices still send an old password.");
@@ -117,7 +117,7 @@ fn each_device_has_its_step() {
     assert!(steps[3].starts_with("Enter the new password on each device"), "{steps:?}");
 }
 
-/// An address that has sent one password so many times.
+/// An address that has sent one password `tries` times.
 fn sending(password: u8, tries: u64, source: &str, place: Option<&str>) -> Offender {
     let (bits, source_name) = (PasswordCounter::one(&Digest([password; 16])), place.map(str::to_owned));
     Offender { password_bits: bits, wrong_password_bits: bits, source_name, ..from(source, device(tries, 0, 1)) }
@@ -139,7 +139,7 @@ fn devices_are_counted_by_password_and_by_named_place() {
 }
 
 #[test]
-fn many_pods_make_an_old_password_from_five_tries_on_and_hide_no_guesses() {
+fn five_attempts_across_pods_count_as_an_old_password_but_do_not_hide_guesses() {
     let finding = |pods: u8, tries, remembered: &[u32]| {
         let devices: Vec<_> = (0..pods).map(|pod| sending(1, tries, &pod.to_string(), None)).collect();
         Diagnosis::of(&account(|_| {}), &failed(&devices, remembered)).finding()
@@ -149,7 +149,7 @@ fn many_pods_make_an_old_password_from_five_tries_on_and_hide_no_guesses() {
 }
 
 #[test]
-fn a_cached_password_is_old_while_it_keeps_coming() {
+fn a_cached_password_counts_as_an_old_password_while_it_is_still_being_sent() {
     let finding = |last_try_seconds_ago| {
         let mut failed = failed(&[], &[1]);
         failed.remembered[0] =
@@ -161,7 +161,7 @@ fn a_cached_password_is_old_while_it_keeps_coming() {
 }
 
 #[test]
-fn a_table_that_has_lost_repeats_does_not_prove_that_nothing_is_wrong() {
+fn a_device_table_that_lost_repeats_does_not_prove_that_nothing_is_wrong() {
     assert_eq!(
         Diagnosis::of(&account(|_| {}), &failed(&[], &[1])).with_lost_repeats().sentence("Alice"),
         "Alice can log in. No old password is known, but bindproxy has a full record of only the last 2 hours."
@@ -169,7 +169,7 @@ fn a_table_that_has_lost_repeats_does_not_prove_that_nothing_is_wrong() {
 }
 
 #[test]
-fn a_record_that_is_younger_than_a_wrong_password_proves_nothing() {
+fn a_record_that_began_after_a_failure_is_reported_as_incomplete() {
     let young = Failures { coverage: Coverage::Exact(Duration::from_secs(180)), ..failed(&[], &[1]) };
     let gap = "bindproxy has a full record of only the last 3 minutes.";
     assert_eq!(sentence(&account(|_| {}), &young), format!("Alice can log in. No old password is known, but {gap}"));
@@ -177,7 +177,7 @@ fn a_record_that_is_younger_than_a_wrong_password_proves_nothing() {
 }
 
 #[test]
-fn nobody_is_told_to_unlock_an_account_that_was_disabled_or_had_expired() {
+fn no_unlock_is_advised_for_a_disabled_or_expired_account() {
     use bindproxy_core::stats::obstacles::Obstacle;
     let failed = failed(&[Offender { barred: 1, ..device(0, 1, 1) }], &[]);
     for obstacle in [Obstacle::Disabled, Obstacle::AccountExpired, Obstacle::PasswordExpired] {
@@ -190,7 +190,7 @@ fn nobody_is_told_to_unlock_an_account_that_was_disabled_or_had_expired() {
 }
 
 #[test]
-fn the_cause_of_a_lock() {
+fn the_sentence_about_a_lockout_names_its_cause() {
     const GUESSES: &str = ", by different passwords.";
     const OLD: &str = ", by a device with an old password.";
     const TOO_FEW: &str = ". The directory counts 3 failures, and bindproxy knows of 1. The failures that \
@@ -286,7 +286,7 @@ fn one_step_ends_with_the_unlock_command_whatever_caused_the_lockout() {
 }
 
 #[test]
-fn every_obstacle_has_its_sentence() {
+fn every_login_obstacle_is_described_by_its_own_sentence() {
     let for_a_while = account(|account| {
         lock(account);
         (account.locked_until, account.locked_for_seconds) = (Some("2026-12-22T14:31:00Z".to_owned()), Some(1375));
@@ -313,7 +313,7 @@ fn every_obstacle_has_its_sentence() {
     }
 }
 
-/// A stop of these sources, or of all if there are none.
+/// A block of these sources, or of all sources if the list is empty.
 fn stop(sources: &[&str]) -> StopReport {
     let stopped = |source: &&str| StoppedSource {
         source: (*source).to_owned(),
@@ -331,7 +331,7 @@ fn stop(sources: &[&str]) -> StopReport {
 }
 
 #[test]
-fn a_stop_names_the_whole_ipv6_network_and_an_application_without_its_address() {
+fn a_block_names_the_whole_ipv6_network_and_an_application_without_its_address() {
     let mut stop = stop(&["2001:db8:1:2::5", "10.20.4.17"]);
     stop.sources[1].is_application = true;
     let account = Account::of(AccountReport { stop: Some(stop), ..AccountReport::default() });
@@ -341,7 +341,7 @@ fn a_stop_names_the_whole_ipv6_network_and_an_application_without_its_address() 
 }
 
 #[test]
-fn a_stop_comes_first_and_what_holds_for_other_applications_follows() {
+fn a_block_is_reported_first_followed_by_the_state_for_other_applications() {
     const STOPPED: &str = "Alice cannot log in through Mail server (10.20.4.17) for 23 minutes, until 2026-12-22 14:31 UTC, \
                            because too many different passwords came from there. Applications at other addresses ";
     let login = Some(Duration::from_secs(HOUR));
@@ -373,7 +373,7 @@ fn a_stop_comes_first_and_what_holds_for_other_applications_follows() {
 }
 
 #[test]
-fn nothing_beside_a_stop_says_that_the_owner_can_log_in() {
+fn the_explanation_of_a_block_never_says_that_the_user_can_log_in() {
     for (stop, can_log_in, words) in [
         (stop(&[]), Some(false), "Alice cannot log in to any application that uses bindproxy for 23 minutes"),
         (
@@ -382,7 +382,7 @@ fn nothing_beside_a_stop_says_that_the_owner_can_log_in() {
             "Alice cannot log in through a or the unix socket or c or 2 more for",
         ),
     ] {
-        // The second server shows a change that the first one lacks, and both count failures that came another way.
+        // The second server shows a change that the first one lacks, and both count failures that bypassed the proxy.
         let reports = vec![AccountReport { stop: Some(stop), ..counting(3) }, counting(3)];
         let account = Account::Read { reports, unread: Vec::new() };
         let failed = failed(&[], &[]);
@@ -394,7 +394,7 @@ fn nothing_beside_a_stop_says_that_the_owner_can_log_in() {
 }
 
 #[test]
-fn a_lock_comes_before_a_stop_and_an_unlock_is_said_not_to_end_that() {
+fn a_lockout_is_reported_before_a_block_with_a_note_that_unlocking_keeps_the_block() {
     let account = account(|account| {
         lock(account);
         account.stop = Some(stop(&["a"]));
@@ -416,7 +416,7 @@ fn a_lock_comes_before_a_stop_and_an_unlock_is_said_not_to_end_that() {
 }
 
 #[test]
-fn unknown_is_never_taken_for_open() {
+fn an_unknown_account_state_is_never_reported_as_not_locked() {
     let open = AccountReport::default;
     for account in [
         Account::Hidden { stop: None },
@@ -437,13 +437,13 @@ fn unknown_is_never_taken_for_open() {
     }
 }
 
-/// An open account with so many failures between ten and two minutes ago.
+/// An account that is not locked, with the given number of failures between ten and two minutes ago.
 fn counting(failures: u32) -> AccountReport {
     let (failures_within_seconds, last_failure_seconds_ago) = (Some(600), Some(120));
     AccountReport { failures, failures_within_seconds, last_failure_seconds_ago, ..AccountReport::default() }
 }
 
-/// Returns the directory's number and the proxy's, if failures are said to have come another way.
+/// Returns the directory's and the proxy's failure counts, if the diagnosis says that failures bypassed the proxy.
 fn numbers(account: &Account, failed: &Failures) -> Option<(Option<u32>, u64)> {
     Diagnosis::of(account, failed).elsewhere(&[]).map(|it| (it.directory_failures, it.known_failures))
 }
@@ -454,7 +454,7 @@ fn refused(seconds_ago: &[u64], failed: Failures) -> Failures {
 }
 
 #[test]
-fn only_forwarded_failures_that_the_counter_may_include_are_known() {
+fn known_failures_are_only_the_forwarded_ones_that_the_failure_count_may_include() {
     let old_phone = || Offender { first_seen_seconds_ago: 900 * HOUR, ..device(9_000, 5, 1) };
     let silent = Offender { first_seen_seconds_ago: HOUR, last_seen_seconds_ago: 700, ..device(0, 5, 5) };
     for (why, failed, known) in [
@@ -473,7 +473,7 @@ fn only_forwarded_failures_that_the_counter_may_include_are_known() {
 }
 
 #[test]
-fn a_phone_that_goes_on_after_its_lock_in_shadow_mode_is_not_looked_for_elsewhere() {
+fn a_phone_that_retries_after_a_lockout_in_shadow_mode_is_not_reported_as_bypassing() {
     let phone = Offender { first_seen_seconds_ago: 9 * HOUR, ..device(0, 40, 1) };
     let mut failed = refused(&[8 * HOUR], failed(&[phone], &[]));
     assert_eq!(numbers(&account(lock), &failed), Some((Some(3), 0)));
@@ -482,13 +482,13 @@ fn a_phone_that_goes_on_after_its_lock_in_shadow_mode_is_not_looked_for_elsewher
 }
 
 #[test]
-fn a_failure_that_is_dated_after_the_lock_may_have_replaced_those_that_caused_it() {
+fn no_bypass_is_reported_if_a_failure_after_the_lockout_may_have_replaced_earlier_ones() {
     let phone = Offender { first_seen_seconds_ago: 9 * HOUR, ..device(0, 40, 1) };
     assert_eq!(numbers(&account(lock), &refused(&[60], failed(&[phone], &[]))), None);
 }
 
 #[test]
-fn the_highest_counter_counts_and_a_login_resets_only_that_of_a_single_server() {
+fn the_highest_failure_count_is_used_and_a_login_resets_it_only_with_a_single_server() {
     let servers = |counters: &[u32], unread: &[&str]| Account::Read {
         reports: counters.iter().copied().map(counting).collect(),
         unread: unread.iter().copied().map(str::to_owned).collect(),
@@ -523,7 +523,7 @@ fn without_the_pdc_emulator_the_counter_is_only_a_lower_bound() {
 }
 
 #[test]
-fn a_lock_is_judged_by_the_highest_counter() {
+fn the_cause_of_a_lockout_is_determined_from_the_highest_failure_count() {
     let reports = [1, 5].map(|failures| AccountReport { locked: true, ..counting(failures) }).to_vec();
     let (account, typo) = (Account::Read { reports, unread: Vec::new() }, failed(&[device(0, 1, 1)], &[1]));
     assert_eq!(Diagnosis::of(&account, &typo).finding(), Finding::LockedElsewhere);
@@ -531,7 +531,7 @@ fn a_lock_is_judged_by_the_highest_counter() {
 }
 
 #[test]
-fn the_log_of_the_directory_is_named_without_places_and_after_a_lock() {
+fn the_steps_name_the_directory_log_if_no_places_are_configured_or_the_account_is_locked() {
     let places = [Place { name: "Wi-Fi".to_owned(), hint: None }];
     let steps = |locked, places: &[Place]| {
         let mut report = AccountReport { locked, ..counting(3) };
@@ -546,7 +546,7 @@ fn the_log_of_the_directory_is_named_without_places_and_after_a_lock() {
 }
 
 #[test]
-fn a_lock_with_an_end_can_be_waited_for() {
+fn the_steps_for_a_temporary_lockout_offer_waiting_until_it_ends() {
     let account = account(|account| {
         lock(account);
         account.locked_until = Some("2026-12-22T14:31:00Z".to_owned());
@@ -605,7 +605,7 @@ fn up_to_six_passwords_that_keep_coming_are_devices() {
 }
 
 #[test]
-fn without_directory_a_flush_is_advised_while_the_cache_refuses_a_password() {
+fn without_account_state_tracking_a_flush_is_advised_while_the_cache_rejects_a_password() {
     let mut failed = failed(&[device(0, 1, 1)], &[1]);
     let advises_flush = |failed: &Failures| {
         Diagnosis::of(&Account::NotConfigured, failed).next_steps("Alice", &[]).last().unwrap().contains("flush")

@@ -17,7 +17,7 @@ const WITH_CONNECTION: &str = "with the server's address and an administrator's 
 /// The command for one account. The caller supplies the connection and the credentials.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Unlock {
-    /// Completes "run this command".
+    /// The words that follow "run this command" in the sentence.
     how: &'static str,
     pub(super) command: String,
 }
@@ -30,7 +30,7 @@ impl Unlock {
     pub(super) fn of(account: &AccountReport) -> Option<Self> {
         let product = account.server.product?;
         let dn = account.dn.as_deref()?;
-        // A shell would truncate the argument there.
+        // A shell would truncate the argument at a NUL byte.
         if dn.contains('\0') {
             return None;
         }

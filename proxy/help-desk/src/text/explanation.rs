@@ -125,7 +125,7 @@ fn account_state(account: &AccountReport) -> String {
     parts.join(", ")
 }
 
-/// Where the account is read, its state decides how long a password is refused, and the TTL would mislead.
+/// If the account state is read, that state decides how long a password is rejected, and the TTL would be misleading.
 fn remaining(explanation: &Explanation, seconds: u64) -> String {
     let is_read = explanation.directories.iter().any(|directory| directory.account.is_some());
     if is_read { "-".to_owned() } else { age(seconds) }
@@ -168,7 +168,7 @@ fn explained_entries(explanation: &Explanation) -> String {
     text
 }
 
-/// Returns true if two members know the same of a name. How often each was asked does not matter.
+/// Returns true if two members have the same state for a name. Their hit counts do not matter.
 fn agree(one: &NodeExplanation, other: &NodeExplanation) -> bool {
     one.known_good == other.known_good && one.in_flight == other.in_flight && failures(one) == failures(other)
 }
@@ -177,7 +177,7 @@ fn failures(node: &NodeExplanation) -> BTreeSet<(usize, u32)> {
     node.entries.iter().map(|entry| (entry.entry, entry.failures)).collect()
 }
 
-/// Returns the members that differ from the largest group, and then that group as one.
+/// Returns the members that differ from the largest group, and then that group as a single entry.
 fn with_majority_as_one(nodes: &[NodeExplanation]) -> Vec<NodeExplanation> {
     let usual = nodes.iter().max_by_key(|one| nodes.iter().filter(|other| agree(one, other)).count());
     let Some(usual) = usual else { return Vec::new() };

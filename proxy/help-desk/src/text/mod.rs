@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flush_says_who_still_remembers_and_for_how_long() {
+    fn flush_output_lists_the_unreachable_members_and_whether_they_will_flush_later() {
         let report = FlushReport {
             acknowledged: vec!["corp-0".to_owned()],
             unreachable: vec!["corp-1".to_owned(), "corp-2".to_owned()],

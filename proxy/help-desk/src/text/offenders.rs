@@ -72,12 +72,13 @@ fn suppressed(offender: &Offender) -> String {
     with_held_back(count, offender.held_back)
 }
 
-/// Adds to a count of refused binds how many of them were held back.
+/// Appends the number of throttled binds to a count of rejected binds.
 pub(super) fn with_held_back(count: String, held_back: u64) -> String {
     if held_back == 0 { count } else { format!("{count} ({} throttled)", number(held_back)) }
 }
 
-/// Adds to the forwarded binds how many only met a lock, so that a phone with the right password does not look guilty.
+/// Appends to the count of forwarded binds how many were rejected only because the account was locked, so that a phone
+/// with the correct password is not blamed.
 fn forwarded(offender: &Offender) -> String {
     match offender.barred {
         0 => offender.forwarded.to_string(),

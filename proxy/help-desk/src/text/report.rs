@@ -14,7 +14,8 @@ pub fn report(report: &Report) -> String {
     let period = counted((*days).into(), "day");
     let mut text = String::new();
     if let Some(shadow) = shadow {
-        // A week without a refused right password is the signal to enforce, so an hour must not pass for one.
+        // A week without a rejected correct password is the signal to enable enforcement, so one hour of data must not
+        // be mistaken for a week.
         let covered = match shadow.since.as_ref().or(counted_since.as_ref()) {
             Some(since) => format!("only since {}", safe(since)),
             None => period.clone(),
@@ -143,12 +144,12 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_size_of_a_table_the_lockouts_are_a_lower_bound() {
+    fn the_lockout_count_is_shown_as_a_lower_bound_when_a_table_was_full() {
         assert_eq!(report(&Report { at_least: true, ..sample_report() }).matches(" at least 3\n").count(), 3);
     }
 
     #[test]
-    fn typing_errors_are_no_devices() {
+    fn typos_are_not_listed_as_devices() {
         let sender = |name: &str, passwords, hours: u64| Offender {
             name: name.to_owned(),
             forwarded: 3,
@@ -213,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn no_formula_begins_after_a_semicolon() {
+    fn csv_text_after_a_semicolon_cannot_start_a_formula() {
         for (name, expected) in
             [("x;=cmd(1);", "x;'=cmd(1);"), ("x; @a;\"-1", "x;' @a;'\"\"-1"), ("cn=a-b,dc=c", "cn=a-b,dc=c")]
         {
@@ -222,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_has_whole_hints_and_says_if_it_is_cut() {
+    fn the_device_list_has_complete_hints_and_says_if_it_is_truncated() {
         let hint = "x".repeat(400);
         let offenders = vec![Offender { hint: Some(hint.clone()), ..Offender::default() }];
         let text = csv(&Report {
@@ -235,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn no_cell_is_a_formula() {
+    fn no_csv_cell_can_be_read_as_a_formula() {
         let names = ["=1+1", "+1", "-1", "@SUM(A1)", "\u{ff1d}1", "\t=1", "a\"b,c\r\nd"];
         let offenders = names.map(|name| Offender { name: name.to_owned(), ..Offender::default() }).to_vec();
         let text = csv(&Report { devices: Offenders { offenders, ..Offenders::default() }, ..sample_report() });

@@ -200,7 +200,8 @@ fn cluster(report: &ClusterReport) -> String {
     text
 }
 
-/// Says what became of the simple binds. A protection that has refused none is left out, since most sites have it off.
+/// Summarizes how the simple binds were decided. A protection that has rejected no bind is omitted, because most sites
+/// have it disabled.
 fn decisions(binds: &BindCounts) -> String {
     let always = [
         format!("{} forwarded ({} rejected with 49)", binds.upstream, binds.upstream_invalid_credentials),
@@ -221,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn binds_that_the_soft_lockout_has_held_back_are_counted() {
+    fn binds_throttled_by_soft_lockout_are_counted() {
         let binds = BindCounts { upstream: 2, cache_rejected: 3, lockout_refused: 19, ..BindCounts::default() };
         assert_eq!(
             decisions(&binds),

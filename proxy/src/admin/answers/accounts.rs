@@ -19,7 +19,7 @@ use crate::upstream::server::permits::Permits;
 pub(super) struct Asked {
     pub(super) upstream: String,
     pub(super) state: Result<AccountState, LookupError>,
-    /// False for a spare, whose counter the next password does not meet.
+    /// False for a spare server. The next password does not go there, so its failure count does not apply.
     pub(super) is_next: bool,
 }
 
@@ -29,7 +29,7 @@ impl Asked {
     }
 }
 
-/// Returns true if no server has responded, although the health checks have not given up on all.
+/// Returns true if no server has responded, although the health checks have not marked all of them as down.
 pub(super) fn are_silent(asked: &[Asked]) -> bool {
     let mut reachable = asked.iter().filter(|asked| asked.is_reachable()).peekable();
     reachable.peek().is_some() && reachable.all(|asked| matches!(asked.state, Err(LookupError::Silent)))

@@ -1,4 +1,5 @@
-//! One member's binds that have met a stop, a lock or an expiry, as a part of its answer about devices.
+//! The binds at one member that were rejected because of a block, a lockout, or an expiry. Part of the member's answer
+//! about devices.
 
 use bindproxy_core::stats::obstacles::{BlockedBind, Obstacle};
 use bindproxy_core::store::{ApplicationId, ShortHash};
@@ -10,7 +11,7 @@ use super::query::milliseconds;
 use crate::gate::Gate;
 use crate::worker::applications::Applications;
 
-/// With the longest names, so many take half of a reply.
+/// With the longest names, this many entries fill half of a reply.
 const MAX_LISTED: usize = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +33,7 @@ pub(super) struct Blocked {
     pub(super) right_password_at: Option<Tick>,
 }
 
-/// Returns the latest of those that are wanted.
+/// Returns the most recent blocked binds that match `is_wanted`.
 pub(super) fn list(gate: &Gate, is_wanted: impl Fn(&BlockedBind) -> bool) -> Vec<Blocked> {
     let now = gate.time().now();
     let latest = gate.blocked_binds().into_iter().filter(is_wanted).take(MAX_LISTED);
@@ -52,8 +53,8 @@ pub(super) fn list(gate: &Gate, is_wanted: impl Fn(&BlockedBind) -> bool) -> Vec
 }
 
 impl Blocked {
-    /// Adds the stopped binds to their device, but not as failures. Otherwise the attacker would seem to have gone, and
-    /// the help desk would grant new attempts with a flush.
+    /// Adds the blocked binds to their device, but not as failures. Otherwise, the attacker would seem to have gone,
+    /// and the help desk would grant new attempts with a flush.
     pub(super) fn add_to(&self, devices: &mut [Offender], applications: &Applications) {
         let short_hash = ShortHash(self.short_hash).to_string();
         let source = SourceKey::new(applications.name(self.application), &self.source);

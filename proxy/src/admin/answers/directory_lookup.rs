@@ -1,4 +1,4 @@
-//! Searches the directories with the reader account, on behalf of the admin API and the status page.
+//! Searches the directories with the service account, on behalf of the admin API and the status page.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -38,7 +38,7 @@ pub(super) enum LookupError {
     Connect(ConnectError),
     #[error(transparent)]
     Read(ReadError),
-    /// The health checks have not noticed it yet.
+    /// The server does not respond, but the health checks have not noticed that yet.
     #[error("{NOT_RESPONDING}")]
     Silent,
     #[error("the server is down")]
@@ -112,7 +112,7 @@ impl DirectoryLookup {
     /// Returns the first upstream that answers, and its answer. `searches` may be called for several directories.
     ///
     /// # Errors
-    /// The reason why no directory answered, for people.
+    /// A human-readable reason why no directory answered.
     pub(crate) async fn ask(
         &self,
         searches: impl Fn(&People, &Directory) -> Vec<Search>,
@@ -147,7 +147,7 @@ impl DirectoryLookup {
         Err(problem)
     }
 
-    /// The auditor has no other way to say that it misses locks.
+    /// Logs that a search hit a limit, because the auditor has no other way to report that it may miss lockouts.
     fn log_limit(&self, upstream: &str, limit: SearchLimit) {
         static LOG: LogThrottle = LogThrottle::every(LOG_LIMIT_EVERY);
         if LOG.is_due(self.dialer.clock.now()) {
@@ -155,8 +155,8 @@ impl DirectoryLookup {
         }
     }
 
-    /// Finds the owner of a bind name or, if there is none, the people with exactly this login, mail address or name.
-    /// `spellings` are different ways to write one name.
+    /// Finds the user that a bind name belongs to or, if there is none, the people with exactly this login, mail
+    /// address or name. `spellings` are different ways to write one name.
     pub(crate) async fn exactly(&self, spellings: &[String]) -> Result<Matches, String> {
         let by_bind_name = |people: &People, directory: &Directory| {
             let owners = spellings.iter().filter_map(|name| people.owner_of(name, directory));
@@ -195,7 +195,7 @@ impl DirectoryLookup {
         Matches { people: self.with_persons(entries), directory, truncated, cut_by }
     }
 
-    /// Returns the owner of each bind name that has one. With each owner come the usual bind names of the account, such
+    /// Returns the user of each bind name that has one. With each user come the usual bind names of the account, such
     /// as its DN, and the name that was asked for.
     pub(crate) async fn owners(&self, names: &[String]) -> Result<Vec<(Vec<String>, Person)>, String> {
         let searches = |people: &People, directory: &Directory| {

@@ -117,7 +117,7 @@ impl Api {
         if is_silent {
             diagnosis = diagnosis.without_response();
         }
-        // Shadow mode answers nothing from the cache, so only the table of devices knows that a password has come again.
+        // Shadow mode answers nothing from the cache, so only the table of devices knows that a password was repeated.
         if has_overflowed && shadow_listeners(&self.settings.load().config).next().is_some() {
             diagnosis = diagnosis.with_lost_repeats();
         }
@@ -153,7 +153,7 @@ impl Api {
         let right_password_at = found.right_password_at(&[short.0]);
         let hash = short.to_string();
         let mut devices: Vec<Offender> = found.devices.into_iter().filter(|device| device.short_hash == hash).collect();
-        // The name of a device may be cut or escaped, and is then another one.
+        // A device's bind name may be truncated or escaped, and then no longer hashes to the same key.
         let is_whole = |name: &&String| self.shared.gate.cache().hasher().name_key(name.as_bytes()).short() == short.0;
         if let Some(name) = devices.iter().map(|device| &device.name).find(is_whole) {
             let subject = match self.subject(&Pasted::new(name)).await {
@@ -185,7 +185,8 @@ impl Api {
             merge_explain::merged(&hash, short.0, &answers, now, |cached| self.next_try(cached, &[], None));
         merged.last_login_seconds_ago =
             merge_explain::last_login(&answers.views, right_password_at).map(|age| age.as_secs());
-        // Without the name, the account cannot be read, and the soft lockout may be at work unseen.
+        // Without the name, the account cannot be read, so soft lockout may be throttling passwords without this answer
+        // showing it.
         let holds_back_new = self.settings.load().config.soft_lockout.is_some();
         let refusals = Refusals { holds_back_new, ..Refusals::default() };
         merged.next = self.describe_next_bind(&merged.entries, refusals, None, false).description;
@@ -211,7 +212,7 @@ impl Api {
         {
             let Recorded { mut devices, coverage, .. } = recorded;
             self.describe(&mut devices).await;
-            // Every member has all wrong passwords, so the others are not asked for them.
+            // Every member has all cached failures, so the other members are not asked for them.
             let cached = self.cached(NameQuery::Keys(&sought.keys));
             let remembered = cached.iter().flat_map(|cached| &cached.entries).map(WrongPassword::from).collect();
             let remembered = self.still_wrong(remembered, &sought.keys);
@@ -235,7 +236,7 @@ impl Api {
         }
     }
 
-    /// Leaves out the passwords that have logged in under another name since they failed.
+    /// Omits the passwords that have succeeded under another name since they failed.
     fn still_wrong(&self, mut passwords: Vec<WrongPassword>, names: &[NameKey]) -> Vec<WrongPassword> {
         let gate = &self.shared.gate;
         for (digest, _) in
@@ -272,7 +273,7 @@ impl Api {
             report.server.product = Some(Product::Samba);
         }
         report.server.is_pdc_emulator = surveyed.as_ref().and_then(|(directory, _)| {
-            // One address may lead to another controller than the one that the survey has met.
+            // One address may lead to a different domain controller than the one that the survey reached.
             let met = directory.domain.controller.as_deref()?;
             directory.domain.is_pdc_emulator(state.server.as_deref().unwrap_or(met))
         });
@@ -303,7 +304,7 @@ impl Api {
     }
 }
 
-/// The most keys of one account that are looked up.
+/// The maximum number of keys that are looked up for one account.
 const MAX_KEYS: usize = 32;
 
 fn remembered(explanation: &Explanation) -> Vec<WrongPassword> {
@@ -311,7 +312,7 @@ fn remembered(explanation: &Explanation) -> Vec<WrongPassword> {
     entries.map(WrongPassword::from).collect()
 }
 
-/// Returns the words that go in front of an answer about somebody who has another name.
+/// Returns the prefix for an answer about a user whose name differs from the one that was asked for.
 fn suggestion(who: &Pasted, subject: &Subject) -> Option<String> {
     if subject.fit != Fit::Partial {
         return None;
@@ -320,7 +321,7 @@ fn suggestion(who: &Pasted, subject: &Subject) -> Option<String> {
     Some(format!("No user has the name {}. Did you mean {}?", shortened(&who.name), shortened(&other)))
 }
 
-/// Adds the conclusion to what the members remember.
+/// Adds the diagnosis to the members' merged cache state.
 fn concluded(
     merged: Explanation,
     who: &str,

@@ -22,7 +22,7 @@ use crate::worker::settings::await_purge;
 /// which members did not answer.
 const PEER_FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The most flushes that wait for [`Api::take_flushes`].
+/// The maximum number of flushes that wait for [`Api::take_flushes`].
 const MAX_PENDING_FLUSHES: usize = 1000;
 
 /// A flush that was requested here.
@@ -93,7 +93,7 @@ impl Api {
             tracing::warn!(?missing, "not every member acknowledged a flush");
         }
         // A purge is stamped a few milliseconds ahead. If we answered at once, a wrong password that the caller tries
-        // next could still fall under the purge, and would not be remembered.
+        // next could still fall under the purge, and would not be cached.
         await_purge().await;
         Ok(FlushReport {
             names,
@@ -119,7 +119,7 @@ impl Api {
     async fn await_members(&self, own: FlushShortReply) -> Answers<FlushShortReply> {
         let gathered = self.peers.gather(None, PEER_FLUSH_TIMEOUT).await;
         // Without a query, `gather` is a barrier: it waits until each member has processed the facts sent so far, which
-        // include this flush. Members send no counts then, so ours stand in for theirs.
+        // include this flush. Members send no counts then, so this member's counts are used instead.
         let passed = gathered.answers.into_iter().map(|(node, _)| (node, own)).collect();
         Answers { views: passed, missing: gathered.missing }.with_own(&self.node_name, own)
     }

@@ -11,10 +11,11 @@ use bindproxy_help_desk::api::FlushedBlocks;
 use super::stopped_accounts::Block;
 use super::{Api, hints};
 
-/// Time limit for naming the users who remain blocked. It outlasts the wait for a member that does not answer.
+/// Time limit for looking up the names of the users who remain blocked. It is longer than the wait for a member that
+/// does not answer.
 const NAMING_TIMEOUT: Duration = Duration::from_secs(4);
-/// Naming also ends this long after the request began. At the 15 s of the HTTP request, a flush that has taken effect
-/// would be reported as failed.
+/// The name lookup also ends this long after the request began. If the HTTP request reached its 15 s limit, a flush
+/// that has taken effect would be reported as failed.
 const NAMING_ENDS_AFTER: Duration = Duration::from_secs(13);
 
 /// The blocks that were in force just before a flush.
@@ -68,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn naming_takes_only_the_time_that_the_request_has_left() {
+    fn looking_up_blocked_users_is_limited_to_the_requests_remaining_time() {
         let limits = [0, 9, 12, 14].map(|seconds| naming_limit(Duration::from_secs(seconds)).as_secs());
         assert_eq!(limits, [4, 4, 1, 0]);
     }

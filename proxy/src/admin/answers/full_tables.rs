@@ -1,4 +1,4 @@
-//! The warnings of `status` about tables that forget good passwords, or soon will.
+//! The `status` warnings about tables that evict known-good passwords, or soon will.
 
 use bindproxy_core::store::Fill;
 
@@ -22,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_table_has_its_own_warning_above_nine_tenths() {
+    fn each_table_has_its_own_warning_above_90_percent_full() {
         let fill = |used| Fill { used, capacity: 100 };
         let of = |names, records| warnings(fill(names), fill(records)).collect::<Vec<_>>();
         assert!(of(90, 90).is_empty());

@@ -19,7 +19,7 @@ pub(super) fn describe(device: &mut Offender, applications: &Applications, sourc
     device.hint = hint.map(|hint| with_login(hint, device.person.as_ref(), &device.name));
 }
 
-/// Fills in the names of the stopped addresses, and the hints for finding the guesser behind each source.
+/// Fills in the names of the blocked addresses, and the hints for finding the attacker behind each source.
 pub(super) fn describe_stop(stop: &mut StopReport, settings: &Settings, person: Option<&Person>, bind_name: &str) {
     for stopped in &mut stop.sources {
         let hint = if stopped.is_application {

@@ -18,10 +18,10 @@ use crate::spent_tokens::{Token, TokenList};
 use crate::upstream::safety::Circumstances;
 use crate::worker::Shared;
 
-/// `status` and a starting member wait for this long if another member hangs.
+/// How long `status` and a starting member wait if another member hangs.
 const COMPARISON_LIMIT: Duration = Duration::from_secs(1);
 const CHANGE_LIMIT: Duration = Duration::from_secs(5);
-/// The most commands that wait for [`Api::take_bypasses`].
+/// The maximum number of commands that wait for [`Api::take_bypasses`].
 const MAX_PENDING_BYPASSES: usize = 1000;
 
 /// A `bindproxy bypass` that was requested here.
@@ -56,7 +56,8 @@ impl Api {
         self.exchange_profiles(KnownMembers::default(), COMPARISON_LIMIT).await;
     }
 
-    /// Returns true if every member has confirmed the token. The others learn of it at their next comparison.
+    /// Marks a token as spent at the other members. Returns true if every member has confirmed it. The rest learn of it
+    /// at their next comparison.
     pub(super) async fn spend_at_others(&self, token: Token) -> bool {
         let Answers { missing, .. } = self.ask_all(&Query::Spend { token }, true).await;
         missing.is_empty() && self.absent_members().is_empty()
@@ -77,7 +78,7 @@ impl Api {
         Safety::worst(targets.upstreams().iter().filter_map(|it| upstreams::health(targets, it, circumstances).lockout))
     }
 
-    /// Tells every member the bypass and `members`. Returns who has followed.
+    /// Sends the bypass order and `members` to every member. Returns which members have applied them.
     async fn exchange_profiles(&self, members: KnownMembers, limit: Duration) -> ChangeReport {
         let Shared { bypass, overview, clock, .. } = &*self.shared;
         overview.set_verdict(self.verdict(Circumstances::alone(clock.now())));
@@ -126,7 +127,8 @@ impl Api {
             pending.push_back(command.clone());
         }
         let mut report = self.apply_to_all(KnownMembers::default(), expected.clone()).await;
-        // A member whose clock is ahead knew an order that outranks this one, so nobody has followed yet.
+        // A member whose clock is ahead had a bypass order that takes precedence over this one, so no member has
+        // applied this one yet.
         if bypass.order(clock.now()).number != number {
             issue();
             report = self.apply_to_all(KnownMembers::default(), expected).await;

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::Answers;
 use super::query::{self, Hex};
 
-/// The most entries of one name that are sent and shown. A name with more is under a brute-force attack.
+/// The maximum number of entries of one name that are sent and shown. A name with more is under a brute-force attack.
 const MAX_ENTRIES: usize = 1000;
 /// Diagnostic messages are cut to this length before they are sent to another member.
 const MAX_DIAGNOSTIC_BYTES: usize = 512;
@@ -206,8 +206,8 @@ pub(super) fn merged(
 
 /// Returns the time since the last login at any member.
 ///
-/// A domain refuses Alice's expired password in words that prove it right, at `right_password_at`. The store has that as
-/// her last login, although she has not got in, and no longer knows the one before.
+/// A domain rejects Alice's expired password with an answer that proves it correct, at `right_password_at`. The store
+/// records that as her last login, although she did not log in, and no longer has the previous login.
 pub(super) fn last_login(views: &[(String, View)], right_password_at: Option<Tick>) -> Option<Duration> {
     let has_got_in = |view: &&View| right_password_at.is_none() || view.last_login_at > right_password_at;
     let views = views.iter().map(|(_, view)| view).filter(has_got_in);
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn views_of_one_failure_are_one_entry_and_hits_add_up() {
+    fn views_of_the_same_failure_merge_into_one_entry_and_hits_are_summed() {
         let explained = explain(&[
             view(&[entry(1, 50_000, 2, 7), entry(2, 9_000, 0, 0)]),
             View { known_good: true, ..view(&[entry(3, 0, 1, 1), entry(1, 40_000, 1, 5)]) },

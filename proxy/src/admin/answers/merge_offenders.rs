@@ -1,10 +1,10 @@
 //! Merges the members' rankings of devices that keep sending wrong passwords.
 //!
-//! A member that does not list a pair may have suppressed up to `unlisted` of its binds. So the total
-//! keeps the guarantee of [`bindproxy_core::stats::offenders`].
+//! A member that does not list a pair of name and source may have suppressed up to `unlisted` of its binds. So the
+//! total keeps the guarantee of [`bindproxy_core::stats::offenders`].
 //!
 //! The members count by address, because audit events need that, and the addresses of one application are joined here.
-//! Its total can be too low: nothing tells how many of its pods a full table has lost.
+//! An application's total can be too low, because a full table may have evicted an unknown number of its pods.
 
 use std::collections::HashMap;
 
@@ -22,9 +22,10 @@ use super::query::{self, Hex, milliseconds};
 use crate::gate::{Age, Extent};
 use crate::worker::applications::Applications;
 
-/// The most pairs that a member sends, which is also the most that the API shows.
+/// The maximum number of (name, source) pairs that a member sends, and that the API shows.
 pub(super) const MAX_PAIRS: usize = 1000;
-/// A pair with no more failures than this is not missed in a list of devices.
+/// A (name, source) pair with at most this many failures counts as typos, so a device list without it is still
+/// complete.
 pub(super) const TYPING_ERRORS: u64 = 2;
 
 /// One member's ranking.
@@ -37,19 +38,19 @@ pub(super) struct View {
     /// Set if `pairs` has all that were wanted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) complete: Option<Complete>,
-    /// The wanted accounts, with the short hash of each name under which a client has tried them.
+    /// The requested accounts, with the short hash of each name under which a client has tried them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) aliases: Vec<(Hex, u32)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) blocked: Vec<Blocked>,
-    /// The most failures of a pair that was left out, if that is known.
+    /// The highest failure count of any omitted pair, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) most_left_out: Option<u64>,
     /// The last time at which a member has gone with its devices.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) gap: Option<Age>,
-    /// The start of the earliest member whose devices this one has. Releases up to 0.9.0 do not send this and the next
-    /// field.
+    /// The start time of the earliest member whose devices this member has inherited. Releases up to 0.9.0 do not send
+    /// this and the next field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) began: Option<Age>,
     /// True if a restart has kept the member's counts, but not its devices.
@@ -57,11 +58,11 @@ pub(super) struct View {
     pub(super) has_restarted: bool,
 }
 
-/// The extent of a member's record.
+/// The period for which a member's device table is complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Complete {
-    /// The time since the start, or since the latest bind that was displaced.
+    /// The time since the member started, or since the latest bind that was evicted.
     pub(super) for_milliseconds: u64,
     /// True if a SASL login has failed.
     pub(super) has_nameless: bool,
@@ -71,7 +72,7 @@ pub(super) struct Complete {
 }
 
 impl Complete {
-    /// Notes that a bind of so many milliseconds ago is missing.
+    /// Records that a bind from `age` milliseconds ago is missing.
     pub(super) fn note_gap(&mut self, age: u64) {
         self.for_milliseconds = self.for_milliseconds.min(age);
         if let Some(extent) = &mut self.extent {
@@ -149,7 +150,7 @@ impl View {
             self.most_left_out = self.most_left_out.map(|most| most.max(cut.suppressed));
             self.complete = None;
         }
-        // These lists share the room that the pairs leave.
+        // These lists share the space in the reply that the pairs leave.
         if query::encoded(&self).len() > MAX_QUERY_BYTES {
             (self.complete, self.aliases) = (None, Vec::new());
         }
@@ -177,8 +178,8 @@ impl Pair {
 
 /// Drops what a source has sent before it was silent for a day and came back with other passwords.
 ///
-/// Each table does that for its own pairs. But Alice's typing error reaches only one member, through one pod, and the others
-/// would add her mended phone to it.
+/// Each table does this for its own pairs. But Alice's typo reaches only one member, through one pod, and the other
+/// members would add the old failures of her phone, which has since been fixed, to it.
 pub(super) fn drop_outdated(views: &mut [(String, View)]) {
     let row = |pair: &Pair| (pair.key, pair.application, pair.application.is_none().then(|| pair.source.clone()));
     let mut pairs: Vec<&Pair> = views.iter().flat_map(|(_, view)| &view.pairs).collect();
@@ -204,7 +205,8 @@ pub(super) fn drop_outdated(views: &mut [(String, View)]) {
 }
 
 /// Merges the rankings of the members that answered, given by node name. `key_of` hashes a name with this member's key,
-/// so that rankings under different keys match. The pairs of a name that is no longer in `applications` go by address.
+/// so that rankings under different keys match. Pairs whose application is no longer in `applications` are grouped by
+/// address.
 pub(super) fn merged(
     views: &[(String, View)],
     missing: Vec<String>,
@@ -301,7 +303,7 @@ impl<'a> Sum<'a> {
             SourceKey::Address(_) => None,
         };
         let offender = Offender {
-            // Shows the name even if the log does not: readers of the report have the token and must find the device.
+            // Shows the name even if the log does not: users of the report have the token and must find the device.
             name: self.name.map_or_else(|| short.clone(), |name| Escaped(name.as_bytes()).to_string()),
             person: None,
             short_hash: short,
@@ -384,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn members_views_of_a_pair_add_up() {
+    fn the_members_counts_for_the_same_name_and_source_are_summed() {
         let keys = keys(1);
         let [mut one, mut two] = [(); 2].map(|()| stats::Offenders::new(10));
         (0..5).for_each(|now| record(&mut one, &keys, &name(1), 1, now * 1000));
@@ -406,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_under_different_hashing_keys_is_one() {
+    fn a_name_hashed_with_different_keys_is_merged_into_one_entry() {
         let [one, other] = [keys(1), keys(2)];
         let [mut at_one, mut at_other] = [(); 2].map(|()| stats::Offenders::new(10));
         record(&mut at_one, &one, &name(1), 1, 0);
@@ -463,7 +465,7 @@ mod tests {
         /// The guarantee of [`bindproxy_core::stats::offenders`] for one table also holds for all members, even
         /// if each of them shortened its ranking.
         #[test]
-        fn counts_are_right_to_within_the_stated_error(
+        fn merged_counts_are_correct_to_within_the_stated_error(
             streams in vec((1_usize..10, 1_usize..12, vec((0_u32..16, 0_u32..3), 0..200)), 1..4),
         ) {
             let keys = keys(1);

@@ -27,7 +27,7 @@ pub(super) struct View {
     events: Vec<(Event, Hex, u64)>,
     /// Instead of `events`, in a reply.
     packed_events: PackedEvents,
-    /// Of all events, listed or not.
+    /// The counts of all events, whether or not they are listed.
     event_counts: Vec<(Day, Event, u64)>,
     may_have_missed_lockouts: bool,
     /// `None` without a cluster.
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn members_that_count_together_are_exact_beyond_their_lists() {
+    fn members_that_count_lockouts_together_are_exact_despite_truncated_event_lists() {
         let member = |count| View {
             events: vec![(Event::LockoutPrevented, ALICE, DAY)],
             event_counts: vec![(Day(1), Event::LockoutPrevented, count)],

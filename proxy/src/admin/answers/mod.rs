@@ -121,7 +121,7 @@ impl Api {
     }
 
     /// Returns true if another member has passed a health check within `time`, or may have: it did not answer, or its
-    /// release does not know the question.
+    /// release does not know the query.
     pub async fn may_others_have_checked_within(&self, time: Duration) -> bool {
         let Answers { views, missing } = self.ask_all(&Query::LastCheck, None::<u64>).await;
         !missing.is_empty() || views.iter().any(|(_, age)| age.is_some_and(|age| Duration::from_millis(age) < time))

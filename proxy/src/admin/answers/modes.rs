@@ -9,7 +9,8 @@ use super::{Answers, Api};
 use crate::admin::api::AdminApi;
 use crate::worker::Shared;
 
-/// Shorter than the limit of other queries, because `status` is what people run when a member hangs.
+/// Shorter than the limit of other queries, because `status` is the command that administrators run when a member
+/// hangs.
 const MODE_LIMIT: Duration = Duration::from_secs(1);
 
 impl Api {

@@ -1,4 +1,4 @@
-//! The outcome of a search for a name, so that a search that has failed never reads as "no such person".
+//! The outcome of a search for a name. It ensures that a failed search is never reported as "no such person".
 
 use bindproxy_core::account::invisible::InvisibleLogins;
 use bindproxy_core::account::suffixes;
@@ -27,7 +27,8 @@ impl NameSearch {
         }
     }
 
-    /// Notes that a search which has found no entry proves nothing if accounts like `name` are hidden.
+    /// Downgrades a search that found no entry if accounts like `name` are hidden, because the empty result then proves
+    /// nothing.
     pub(super) fn unless_hidden(self, lookup: &DirectoryLookup, name: &str) -> Self {
         let Some(reader) = lookup.targets.reader.as_ref().filter(|_| self == Self::Complete) else { return self };
         let has_gap = lookup.targets.iter().any(|it| reader.invisible_logins(&it.name, InvisibleLogins::is_gap));

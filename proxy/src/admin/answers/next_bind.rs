@@ -1,4 +1,4 @@
-//! Says what the next bind would meet, by asking the judge that the bind would ask.
+//! Predicts the outcome of the next bind, using the same judge as a real bind.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use super::directory_lookup::LookupError;
 use crate::config::{CacheMode, Config, SprayingMode, UnresolvedNames};
 use crate::upstream::reader::ReadError;
 
-/// What a bind at one server would be judged by.
+/// The state on which a bind at one server would be decided.
 pub(super) struct Basis {
     read: Read,
     record_key: RecordKey,
@@ -48,8 +48,9 @@ impl Api {
         self.basis(Found::Account(state.clone()), server, RecordKey::Account(state.account))
     }
 
-    /// Returns a basis for each server that has answered and may get the next password. Where no account was found, each
-    /// name has a record of its own. Where it could not be read, a name keeps that of the account which it had before.
+    /// Returns a basis for each server that has answered and may get the next password. Where no account was found,
+    /// each name has a record of its own. Where the account could not be read, a name keeps the record of the account
+    /// that it last belonged to.
     pub(super) fn bases(&self, asked: &[Asked], names: &[NameKey]) -> Vec<Basis> {
         let mut bases = Vec::new();
         for Asked { upstream, state, is_next: _ } in asked.iter().filter(|asked| asked.is_next) {
@@ -104,7 +105,7 @@ impl Api {
         })
     }
 
-    /// Returns what would become of a cached failure if its password came again.
+    /// Returns what would happen if the password of a cached failure were sent again.
     pub(super) fn next_try(&self, cached: &CachedAttempt, bases: &[Basis], last_login: Option<Duration>) -> NextTry {
         if !self.is_enforcing() {
             return NextTry::Forwarded;
@@ -128,7 +129,8 @@ impl Api {
         }
     }
 
-    /// Says which passwords are refused here. `has_no_account` is true if the name has none, and no login is known.
+    /// Says which passwords are rejected by the proxy. `has_no_account` is true if the name has no account, and no
+    /// login is known.
     pub(super) fn describe_next_bind(
         &self,
         entries: &[ExplainedEntry],
@@ -174,13 +176,13 @@ impl Api {
     }
 }
 
-/// Says what happens to the next bind during a stop.
+/// Says what happens to the next bind during a block.
 pub(super) fn describe_stop(stop: &StopReport) -> String {
     let place = if stop.all_sources { "every password" } else { "every password from a blocked source" };
     format!("{place} is rejected, even the correct one")
 }
 
-/// Says how many of the passwords that have come before are refused, in up to two clauses.
+/// Says how many of the previously sent passwords are rejected, in up to two clauses.
 fn refused(entries: &[ExplainedEntry], refusals: Refusals) -> Vec<String> {
     let (cached, names) = passwords(entries.iter().filter(|entry| entry.would_answer));
     let (uncertain, _) = passwords(entries.iter().filter(|entry| entry.uncertain));
@@ -197,7 +199,7 @@ fn refused(entries: &[ExplainedEntry], refusals: Refusals) -> Vec<String> {
     parts
 }
 
-/// Returns the number of passwords, and that of their names.
+/// Returns the number of passwords, and the number of bind names that they were sent with.
 ///
 /// A password is hashed together with the bind name. If Alice's phone sends one old password as `CORP\alice` and as
 /// `alice@corp.example`, there are two entries, and we cannot see that they are the same password. So we report the

@@ -13,11 +13,11 @@ use super::{Answers, Api, blocked};
 use crate::gate::Age;
 use crate::worker::Shared;
 
-/// The devices of so many names fit into one reply, if each comes through a few addresses.
+/// The devices of this many names fit into one reply, if each device uses only a few addresses.
 const NAMES_PER_QUERY: usize = 100;
 
 impl Api {
-    /// Lists the first `limit` devices, if need be only of those whose last try is at most `within_seconds` ago.
+    /// Lists the first `limit` devices, optionally only those whose last attempt was at most `within_seconds` ago.
     pub(super) async fn offenders_of_all(&self, limit: usize, within_seconds: Option<u64>) -> Offenders {
         let query = Query::Offenders { limit: MAX_PAIRS, wanted: None, within_seconds };
         let Answers { mut views, missing } = self.ask_all(&query, view(&self.shared, MAX_PAIRS, within_seconds)).await;
@@ -32,7 +32,7 @@ impl Api {
         list.lacks_only_typing_errors &=
             list.offenders.iter().skip(limit).all(|it| it.certain_failures() <= TYPING_ERRORS);
         list.offenders.truncate(limit);
-        // A member that is silent would be waited for twice.
+        // Skip the second query if a member did not answer, or the request would wait for that member twice.
         if are_counts_partial && list.missing.is_empty() {
             self.complete_counts(&mut list.offenders).await;
         }
@@ -51,7 +51,7 @@ impl Api {
         let names = devices.iter().filter_map(|device| device.short_hash.parse().ok()).map(|ShortHash(short)| short);
         let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
         let mut answers = Vec::new();
-        // One after the other, because the leases of waiting binds share the connection with these replies.
+        // Send the queries sequentially, because the leases of waiting binds share the connection with these replies.
         for names in names.chunks(NAMES_PER_QUERY) {
             let wanted = Wanted { names: names.to_vec(), ..Wanted::default() };
             if !answers.push_mut(self.look_up(wanted).await).have_all_answered {
@@ -73,7 +73,8 @@ impl Api {
     }
 }
 
-/// Returns the last time at which devices were lost. After a restart, that is the start of the earliest remaining ones.
+/// Returns the last time at which devices were lost. After a restart, that is the start of the earliest remaining
+/// device table.
 fn latest_gap(views: &[(String, View)]) -> Option<Age> {
     let views = || views.iter().map(|(_, view)| view);
     let began = views().filter_map(|view| view.began).max().filter(|_| views().any(|view| view.has_restarted));

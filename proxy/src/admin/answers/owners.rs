@@ -1,4 +1,4 @@
-//! Finds and caches the people who own bind names, for the list of devices.
+//! Finds and caches the users that bind names belong to, for the list of devices.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -10,15 +10,15 @@ use parking_lot::Mutex;
 
 use super::directory_lookup::DirectoryLookup;
 
-/// How long an owner is cached. People rarely change their names.
+/// How long a user is cached. People rarely change their names.
 const OWNER_TTL: Duration = Duration::from_secs(600);
-/// The most names that one request asks the directory about. The next requests ask about the others.
+/// The maximum number of names that one request looks up in the directory. Later requests look up the rest.
 pub(crate) const MAX_LOOKUPS_PER_REQUEST: usize = 100;
-/// The most names whose owners are kept.
+/// The maximum number of names whose users are cached.
 const MAX_CACHED_OWNERS: usize = 10_000;
 
-/// A cache of the owners of bind names, with the time of each lookup. `None` means that the directory knows no owner,
-/// or that the lookup failed.
+/// A cache of the users of bind names, with the time of each lookup. `None` means that the directory knows no such
+/// user, or that the lookup failed.
 #[derive(Default)]
 pub(super) struct Owners(Mutex<HashMap<NameKey, (ProcessTick, Option<Person>)>>);
 
@@ -46,7 +46,7 @@ impl Owners {
         }
     }
 
-    /// Returns the owner that was last found for a name, without asking a directory.
+    /// Returns the user that was last found for a name, without asking a directory.
     pub(super) fn remembered(&self, name: &NameKey) -> Option<Person> {
         self.0.lock().get(name)?.1.clone()
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::query::Hex;
 
-/// The position of an event is its number in a reply.
+/// An event's index in this array is its code in a reply.
 const EVENTS: [Event; 4] =
     [Event::LockoutPrevented, Event::LockoutPreventable, Event::LockoutInevitable, Event::RightPassword];
 /// 22 bits, or 48 days.
@@ -15,9 +15,9 @@ const MAX_SECONDS: u64 = (1 << 22) - 1;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct PackedEvents {
-    /// The time of the earliest, in seconds since 1970.
+    /// The time of the earliest event, in seconds since 1970.
     since: u64,
-    /// In Base64, for each: the first 40 bits of its name, 2 bits for its kind, and its seconds after `since`.
+    /// In Base64, for each event: the first 40 bits of its name, 2 bits for its kind, and its seconds after `since`.
     events: String,
 }
 

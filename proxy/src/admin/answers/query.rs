@@ -48,11 +48,11 @@ pub(super) enum Query {
     },
     /// List the sprayed passwords and their hits.
     Sprays,
-    /// Tell how many seconds ago a sprayed password was refused for a name with one of these short hashes.
+    /// Report how many seconds ago a sprayed password was rejected for a name with one of these short hashes.
     SprayRefusal { names: Vec<u32> },
     /// Flush the failed binds of the name with this short hash, at every member.
     FlushShort { short: String },
-    /// Tell which listeners are in shadow mode.
+    /// Report which listeners are in shadow mode.
     Mode,
     /// Tell whether a directory server is reached.
     Reach,
@@ -60,7 +60,7 @@ pub(super) enum Query {
     Stopped { extra_guesses: u32 },
     /// Tell how many milliseconds ago a health check last succeeded.
     LastCheck,
-    /// Follow this bypass and these changes of the members, and tell about yourself.
+    /// Apply this bypass order and these membership changes, and reply with the receiving member's profile.
     Profile { bypass: BypassOrder, members: KnownMembers },
     /// Reject this session or form of the status page from now on. Releases up to 0.9.0 do not know it.
     Spend { token: Token },
@@ -163,7 +163,7 @@ pub(super) fn fitting<T: Serialize>(items: &[T]) -> usize {
     fitting_beside(items, 0)
 }
 
-/// The same, if another list has taken so many bytes.
+/// Returns how many of `items` fit if another list already takes `taken` bytes.
 pub(super) fn fitting_beside<T: Serialize>(items: &[T], taken: usize) -> usize {
     let mut total = taken;
     let fits = |item: &&T| {
@@ -239,7 +239,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_input_panics(body in proptest::collection::vec(any::<u8>(), 0..300), cut in 0_usize..80) {
+        fn decoding_arbitrary_input_never_panics(body in proptest::collection::vec(any::<u8>(), 0..300), cut in 0_usize..80) {
             let _ = Query::parse(&body);
             let _ = decoded::<FlushShortReply>(&body);
             let mut text = encoded(&Query::Explain { keys: vec![Hex([1; 16])] });

@@ -41,9 +41,9 @@ pub(super) struct Recorded {
     pub(super) coverage: Coverage,
     /// True if a full table has lost devices of the last day.
     pub(super) has_overflowed: bool,
-    /// The last obstacle that the directory has named, and how long ago.
+    /// The last login obstacle that the directory reported, and how long ago.
     pub(super) last_obstacle: Option<(Obstacle, Duration)>,
-    /// The last refusal that has proved the password right.
+    /// The time of the last rejection that proved the password correct.
     pub(super) right_password_at: Option<Tick>,
 }
 
@@ -89,7 +89,7 @@ impl Found {
         self.views.iter().flat_map(|view| &view.blocked)
     }
 
-    /// Returns the last refusal that has proved a password of these names right.
+    /// Returns the time of the last rejection that proved a password of these names correct.
     pub(super) fn right_password_at(&self, names: &[u32]) -> Option<Tick> {
         self.blocked().filter(|it| names.contains(&it.short_hash)).filter_map(|it| it.right_password_at).max()
     }

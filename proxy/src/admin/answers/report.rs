@@ -12,7 +12,8 @@ use super::next_bind::shadow_listeners;
 use super::{Answers, Api, Query, merge_offenders};
 use crate::gate::{Date, Extent};
 
-/// Inherited ages are late by their way from member to member. Within this time, shadow mode is as old as the counts.
+/// Ages inherited from other members are skewed by the transfer delay. Within this tolerance, shadow mode counts as
+/// having started together with the counts.
 const SAME_START: Duration = Duration::from_secs(2);
 
 impl Api {
@@ -34,9 +35,10 @@ impl Api {
         };
 
         let mut devices = self.offenders_of_all(merge_offenders::MAX_PAIRS, Some(now.since(begin).as_secs())).await;
-        // A member that is cut off has its share of the lockouts, and has not heard of the others' binds.
+        // An unreachable member holds its share of the lockouts, and has not received the other members' binds.
         let lacks_member = !missing.is_empty();
-        // The report has a start of its own, which covers the devices unless a restart has kept only the counts.
+        // The report states its own start time, which also applies to the devices unless a restart has kept only the
+        // counts.
         let same_start = Date(since.0 + SAME_START.as_secs()).rfc3339();
         devices.counted_since.take_if(|devices_since| *devices_since <= same_start);
         devices.missing.extend(missing);
@@ -59,7 +61,7 @@ impl Api {
         }
     }
 
-    /// Returns the comparison of shadow mode, or `None` if no listener is in it.
+    /// Returns the comparison of shadow mode with the directory's answers, or `None` if no listener is in shadow mode.
     fn compared_with_directory(&self, sums: &Sums, since: Option<Date>) -> Option<ShadowReport> {
         let settings = self.settings.load();
         let listeners: Vec<String> = shadow_listeners(&settings.config).map(str::to_owned).collect();

@@ -14,9 +14,9 @@ use super::directory_lookup::DirectoryLookup;
 use super::pasted::{Pasted, folded};
 use super::query::Wanted;
 
-/// The most people that are offered to choose from.
+/// The maximum number of people that are offered to choose from.
 const MAX_CHOICES: usize = 20;
-/// The most names of a list that are looked up. They all go into one filter.
+/// The maximum number of names of a list that are looked up. They all go into one filter.
 const MAX_LOOKED_UP: usize = 40;
 
 /// The people that a list names, each once.
@@ -34,7 +34,7 @@ impl Listed {
 }
 
 impl Api {
-    /// Returns the people of the first of `lists` that names several, or else of the first that names one.
+    /// Returns the people in the first of `lists` that names several people, or else in the first that names one.
     pub(super) async fn people_in(&self, lookup: &DirectoryLookup, lists: &[Vec<String>]) -> Listed {
         let mut best = Listed::default();
         for names in lists.iter().filter(|names| !names.is_empty()) {
@@ -57,7 +57,7 @@ impl Api {
         best
     }
 
-    /// Returns the owners of the failed bind names that are one of `names`, or have one as their login.
+    /// Returns the users of the failed bind names that are one of `names`, or have one as their login.
     pub(super) async fn owners_of_failed_names(&self, names: &[String]) -> Vec<Person> {
         let of_name = async |name: &String| {
             let name = folded(name);
@@ -81,7 +81,7 @@ impl Api {
             found.devices.into_iter().filter(|it| it.name != it.short_hash && folded(&it.name).contains(part));
         names.extend(matching.map(|device| (device.short_hash, device.name)));
         let mut names: Vec<String> = names.into_values().collect();
-        // No search of the directory finds these either.
+        // Add the logins whose entries are hidden, because no directory search finds them.
         let targets = self.settings.load().targets.clone();
         for (reader, target) in targets.iter().filter_map(|target| Some((targets.reader.as_ref()?, target))) {
             for name in reader.invisible_logins(&target.name, InvisibleLogins::names) {
@@ -94,7 +94,7 @@ impl Api {
         names
     }
 
-    /// Returns the cached owner of a failed bind name or, if there is none, a placeholder made from the name.
+    /// Returns the cached user of a failed bind name or, if there is none, a placeholder made from the name.
     pub(super) fn owner_of_failed(&self, name: &str) -> Person {
         let remembered = self.owners.remembered(&self.shared.gate.cache().hasher().name_key(name.as_bytes()));
         remembered.unwrap_or_else(|| unknown_person(name))

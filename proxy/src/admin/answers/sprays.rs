@@ -12,7 +12,7 @@ use super::{Answers, Api};
 use crate::config::Source;
 use crate::worker::Shared;
 
-/// The most passwords that are listed for one member.
+/// The maximum number of passwords that are listed for one member.
 const MAX_PASSWORDS: usize = 100;
 
 impl Api {
@@ -54,7 +54,7 @@ impl Api {
     /// Returns how long ago any member last refused a sprayed password for one of these names.
     ///
     /// After the help desk has flushed Alice's name, her next password is forwarded even if it is sprayed. An earlier
-    /// refusal no longer says what her next login will meet, so such a name is left out.
+    /// rejection no longer predicts the outcome of her next login, so such a name is left out.
     pub(super) async fn spray_refusal(&self, keys: &[NameKey]) -> Option<Duration> {
         let gate = &self.shared.gate;
         if !gate.sprays().is_on() {

@@ -1,4 +1,4 @@
-//! Reports the part of a stop that a client can meet under the present configuration.
+//! Reports the part of a block that can affect a client under the current configuration.
 
 use bindproxy_core::decision::judge::{Stop, StoppedSources};
 use bindproxy_core::store::Source;
@@ -10,7 +10,7 @@ use crate::config::CacheMode;
 use crate::worker::settings::Settings;
 
 impl Api {
-    /// Returns `None` if the stop affects no client.
+    /// Returns `None` if the block affects no client.
     pub(super) fn stop_report(&self, Stop { sources, until, guesses }: Stop) -> Option<StopReport> {
         let settings = self.settings.load();
         let all_sources = sources == StoppedSources::All;
@@ -33,8 +33,8 @@ impl Api {
     }
 }
 
-/// Returns `None` if no bind can have this source. After the webmail has been renamed, the record still has the stop
-/// of its former name, but Alice can log in. The same goes for the stop of an address once every listener is named.
+/// Returns `None` if no bind can have this source. After the webmail has been renamed, the record still has the block
+/// of its former name, but Alice can log in. The same goes for the block of an address once every listener is named.
 fn stopped(source: Source, Settings { config, applications, .. }: &Settings) -> Option<StoppedSource> {
     let is_refused_by_listener = config.listeners.iter().enumerate().any(|(position, listener)| {
         applications.of_listener(position) == source.application()

@@ -1,7 +1,7 @@
-//! Lists the accounts for which the limit on guessing has stopped a source.
+//! Lists the accounts for which the guess limit has blocked a source.
 //!
-//! Every member has the records of all accounts, but they hold no names. Those are known only where the guesses came,
-//! and only until that member restarts.
+//! Every member has the records of all accounts, but the records contain no names. Only the member that received the
+//! guesses knows the names, and only until it restarts.
 
 use std::collections::BTreeMap;
 
@@ -16,10 +16,10 @@ use super::query::{Hex, Query};
 use super::{Api, hints};
 use crate::gate::Gate;
 
-/// Each costs the directory a search.
+/// The maximum number of listed accounts. Each one costs the directory a search.
 const MAX_LISTED: usize = 25;
 
-/// A block by the record of its account alone.
+/// A block as derived from the account's record alone, without reading the directory.
 pub(super) struct Block {
     pub(super) account: RecordKey,
     pub(super) last_flush: Option<Tick>,
@@ -63,7 +63,7 @@ impl Api {
         LockedAccounts { stopped, more_stopped, unlisted_stopped: unlisted as u64, ..LockedAccounts::default() }
     }
 
-    /// Also returns all accounts that were read. A new password may have ended the block of some.
+    /// Also returns all accounts that were read. A new password may have ended the block of some of them.
     async fn read_stopped(&self, names: &BTreeMap<Hex, String>) -> Option<(Vec<StoppedAccount>, Vec<RecordKey>)> {
         if names.is_empty() {
             return None;
@@ -86,7 +86,7 @@ impl Api {
     }
 }
 
-/// Returns one bind name for each stopped account of which this member knows one.
+/// Returns one bind name for each blocked account of which this member knows one.
 pub(super) fn view(gate: &Gate, extra_guesses: u32) -> Vec<(Hex, String)> {
     let refused = gate.blocked_binds().into_iter().filter(|bind| bind.obstacle == Obstacle::Stopped);
     let guessed = gate.devices(|pair| pair.tally.held_back > 0, usize::MAX).pairs;

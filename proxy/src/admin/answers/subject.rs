@@ -14,14 +14,14 @@ use super::several::{Listed, each_once, in_directory, several, suggested};
 
 /// A pasted list with more entries is never taken for different names of one person.
 const MAX_NAMES_OF_ONE_PERSON: usize = 5;
-/// The most people that are suggested for a name that nobody has.
+/// The maximum number of people that are suggested for a name that no user has.
 const MAX_SIMILAR: usize = 3;
 
 /// The account that a question is about.
 pub(super) struct Subject {
     /// The names with which clients may bind as this account. Never empty.
     pub(super) names: Vec<String>,
-    /// `None` if no directory knows one.
+    /// `None` if no directory knows the account's user.
     pub(super) person: Option<Person>,
     pub(super) fit: Fit,
     pub(super) search: NameSearch,
@@ -115,7 +115,8 @@ impl Api {
         if may_suggest {
             match lookup.with_parts(&words).await {
                 Ok(found) if !found.people.is_empty() => return self.single_match(found, who, Fit::Partial),
-                // Whole names may be indexed and their parts not. `Moreau` then finds nobody, although Alice exists.
+                // The directory may index whole names but not substrings. A search for `Moreau` then finds no one,
+                // although Alice exists.
                 Err(problem) if failed.is_empty() => {
                     let fit = Fit::Literal { similar: Vec::new() };
                     return Ok(Subject { names: literal, person: None, fit, search: NameSearch::Failed(problem) });
@@ -152,7 +153,7 @@ impl Api {
     }
 
     /// Resolves several failed bind names that contain `part`. They count as one person only if earlier lookups have
-    /// found the same owner for all of them.
+    /// found the same user for all of them.
     fn among_failed(&self, names: Vec<String>, part: &str) -> Result<Subject, Unresolved> {
         let people = each_once(names.iter().map(|name| self.owner_of_failed(name)));
         let [person] = &people[..] else { return Err(several(people, false)) };
@@ -183,7 +184,8 @@ impl Api {
         if fit == Fit::Exact {
             names.extend(self.literal_names(who).into_iter().filter(|name| who.is_bind_name() || self.is_cached(name)));
         }
-        // A second Alice Moreau may be among the entries that the directory has not looked at. A login has one owner.
+        // A second Alice Moreau may be among the entries that the directory has not looked at. A login, in contrast,
+        // belongs to only one user.
         let search = match cut_by {
             Some(limit) if !has_login(person) => NameSearch::Failed(limit.to_string()),
             Some(_) | None => NameSearch::Complete,

@@ -85,7 +85,8 @@ fn idle_soft_lockout(targets: &Targets) -> Option<String> {
     })
 }
 
-/// Names the accounts that have shown a gap. `/statusz` must not, because it needs no token.
+/// Names the accounts for which a gap in account state tracking was found. `/statusz` must not, because it needs no
+/// token.
 fn accounts_with_gaps(targets: &Targets, target: &Target) -> Vec<String> {
     let directory = targets.reader.as_ref().and_then(|reader| reader.directory(&target.name));
     let Some(directory) = directory.filter(|it| it.readable.is_ok()) else { return Vec::new() };
@@ -97,7 +98,7 @@ fn accounts_with_gaps(targets: &Targets, target: &Target) -> Vec<String> {
     examples.map(|(gap, dn)| format!("{}: {}: {gap}", target.name, Escaped(dn.as_bytes()))).collect()
 }
 
-/// A server that is down has its own line.
+/// A server that is down is already reported in a separate line.
 fn unreadable_accounts(targets: &Targets, target: &Target) -> Option<String> {
     let access = targets.reader.as_ref()?.public_access(&target.name)?;
     if access.is_readable() || !target.state.is_up() {

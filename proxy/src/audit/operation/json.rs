@@ -1,7 +1,7 @@
 //! Writes a JSON object field by field.
 //!
-//! A derived `Serialize` would check every key and constant for characters to escape. They are most of an event, and
-//! that check alone doubles what an event costs.
+//! A derived `Serialize` would check every key and constant for characters to escape. Keys and constants make up most
+//! of an event, and that check alone doubles what an event costs.
 
 pub(super) struct Object<'a>(&'a mut Vec<u8>);
 
@@ -68,7 +68,7 @@ impl Object<'_> {
     }
 
     fn serialized(&mut self, value: impl serde::Serialize) {
-        // Cannot fail: a vector takes everything, and no value is a map.
+        // Cannot fail: writing to a vector always succeeds, and no value is a map.
         let _ = serde_json::to_writer(&mut *self.0, &value);
         self.0.push(b',');
     }
@@ -83,7 +83,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_stays_one_value_on_one_line(text in "[\\x00-\\x7fé\u{2028}]{0,40}") {
+        fn any_text_is_written_as_one_json_value_on_one_line(text in "[\\x00-\\x7fé\u{2028}]{0,40}") {
             let mut out = Vec::new();
             Object::write(&mut out, |object| {
                 object.text("text", &text);

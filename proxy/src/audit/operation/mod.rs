@@ -32,7 +32,7 @@ pub(super) struct Formatter<'a> {
     timestamps: ecs::Timestamps,
 }
 
-/// A record, as both schemas show it.
+/// An access log record, as both output schemas show it.
 struct Shown<'a> {
     record: &'a AccessRecord,
     reporter: Reporter<'a>,

@@ -68,7 +68,7 @@ fn events(format: AuditFormat, records: &[AccessRecord]) -> Vec<Value> {
 }
 
 #[test]
-fn ocsf_knows_every_field_and_misses_none() {
+fn operation_events_have_only_valid_ocsf_fields_and_all_required_ones() {
     let events = events(AuditFormat::OCSF, &every_record());
     for event in &events {
         let (known, required): (_, &[_]) = match event["class_uid"].as_u64() {
@@ -93,7 +93,7 @@ fn ocsf_knows_every_field_and_misses_none() {
 }
 
 #[test]
-fn ecs_knows_every_field() {
+fn operation_events_have_only_valid_ecs_fields() {
     let known = [
         schema::base::TIMESTAMP,
         schema::ECS_VERSION,
@@ -130,7 +130,7 @@ fn a_timestamp_has_milliseconds() {
 }
 
 #[test]
-fn a_write_whose_answer_was_lost_is_no_failure() {
+fn a_write_whose_answer_was_lost_is_not_logged_as_a_failure() {
     let endings = [Ending::CutOff, Ending::Refused(52)];
     let write = |ending| record(requests(Some(ALICE)).remove(5), Identity::Anonymous, ending);
     let events = events(AuditFormat::ECS, &endings.map(write));

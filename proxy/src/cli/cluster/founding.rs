@@ -31,7 +31,7 @@ const KEY_FILE: &str = "cluster.key";
 const HASH_KEY_FILE: &str = "cluster-hash.key";
 const UNCHANGED: &str = "Nothing was changed.";
 
-/// What the configuration lacks.
+/// The settings that must be added to the configuration.
 struct Additions {
     cluster: Field,
     needs_hash_key: bool,
@@ -116,7 +116,7 @@ impl Additions {
         Field { name: "cache", lines, json: json!({"keyFile": HASH_KEY_FILE}) }
     }
 
-    /// Returns them as a YAML file of their own.
+    /// Returns the additions as a separate YAML file.
     fn text(&self) -> String {
         let mut lines = Vec::new();
         if self.needs_hash_key {
@@ -164,7 +164,8 @@ pub(super) fn new_hash_key() -> Zeroizing<String> {
     Zeroizing::new(format!("{}\n", STANDARD.encode(*key)))
 }
 
-/// Never reuses the files either: the user may have removed the section in order to replace a key that has leaked.
+/// Rejects existing cluster files instead of reusing them: the user may have removed the section in order to replace a
+/// key that has leaked.
 fn reject_existing(site: &Site, paths: &[PathBuf], additions: &Additions) -> Result<(), ClusterError> {
     let existing: Vec<String> =
         paths.iter().filter(|path| path.symlink_metadata().is_ok()).map(|path| quote::shell_path(path)).collect();

@@ -1,4 +1,4 @@
-//! What one host passes to another.
+//! The invitation that an existing host passes to a new cluster member.
 
 use std::collections::BTreeMap;
 

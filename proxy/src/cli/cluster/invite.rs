@@ -1,7 +1,7 @@
 //! `bindproxy cluster invite`.
 //!
-//! A further member is not added to `cluster.discovery`. A running member would then reject every reload until it
-//! restarts, and a new member needs only the address of one other.
+//! An additional member is not added to `cluster.discovery`. A running member would then reject every reload until it
+//! restarts, and a new member needs only the address of one other member.
 
 use std::io::Write;
 
@@ -30,7 +30,8 @@ pub(super) async fn invite(arguments: &InviteArgs, err: &mut impl Write) -> Resu
     let (own, invited) = members(arguments, site.config.cluster.as_ref()).await?;
     let resolves = !addresses::resolve(&invited.host).await.is_empty();
     if site.config.cluster.is_none() {
-        // The running proxy would reject every reload because of a section that nobody wants.
+        // Fail before adding a `cluster` section for a host that does not resolve. The running proxy would reject every
+        // reload because of the unwanted section.
         if !resolves {
             return Err(ClusterError::Input(format!(
                 "{} does not resolve on this host; check its spelling and your DNS, or use its IP address. Nothing was \

@@ -29,7 +29,8 @@ pub(super) fn text(manifest: &Manifest, config: &Config, output: &Output, report
     }
     steps.push(format!("In the firewall of every member, open TCP port {port} to the other members only."));
     steps.push(format!("On {host}, start the new member:\n     {start}"));
-    // A member that finds no other waits before it accepts clients, so the inviter, which has the clients, comes last.
+    // A member that finds no other member waits before it accepts clients. So the inviting host, which currently serves
+    // the clients, comes last.
     if !inviter_is_member {
         steps.push(format!("On {inviter}, restart the proxy, which is not running as a member yet{restart}"));
     }

@@ -32,8 +32,8 @@ pub(super) fn create(folder: &Path, file: &NewFile, owner: Owner) -> io::Result<
     Ok(())
 }
 
-/// Replaces the contents of a file in one step, and keeps its owner, mode, and extended attributes. Of a symbolic link,
-/// it replaces the target.
+/// Replaces the contents of a file in one step, and keeps its owner, mode, and extended attributes. For a symbolic
+/// link, it replaces the target.
 pub(super) fn replace(path: &Path, before: &[u8], after: &[u8]) -> io::Result<()> {
     let target = path.canonicalize()?;
     let original = File::open(&target)?;

@@ -15,11 +15,11 @@ use crate::cli::init::output::{CONFIGURATION_FILE, NewFile, Secrecy};
 use crate::cluster::overview::INVITED_MEMBERS_FILE;
 use crate::config::{self, Config, FilePurpose, HostPort, Overrides, read, read_bounded, text_file, visit_files};
 
-/// Stands for the folder on the new host.
+/// A placeholder for the folder on the new host.
 pub(super) const ANY_FOLDER: &str = "/-";
 
 pub(super) struct Portable {
-    /// The configuration is last.
+    /// The configuration file comes last.
     pub(super) files: Vec<NewFile>,
     /// How the files differ from their originals.
     pub(super) notes: Vec<String>,
@@ -151,7 +151,7 @@ fn edited(site: &Site, wanted: &Config) -> Option<Vec<u8>> {
         changes.push(("cluster.address".to_owned(), address.to_string()));
     }
     let contents = encoding::edited(&site.main.contents, |text| {
-        // A field that is an alias cannot be replaced, but it changes with its anchor.
+        // A field that is a YAML alias cannot be replaced, but it changes with its anchor.
         let apply =
             |text: String, (field, value): &(String, String)| yaml_edit::replace(&text, field, value).unwrap_or(text);
         Some(changes.iter().fold(text.to_owned(), apply))

@@ -8,12 +8,12 @@ use crate::cli::init::output::{NewFile, Output, Secrecy};
 use crate::cluster::overview::INVITED_MEMBERS_FILE;
 use crate::config::read_bounded;
 
-/// Without a readable record, an update overwrites nothing by itself.
+/// Without a readable revision record, an update overwrites nothing automatically.
 pub(super) fn read_revisions(output: &Output) -> Option<Revisions> {
     serde_json::from_slice(&read_bounded(&output.path(REVISIONS_FILE)).ok()?).ok()
 }
 
-/// It is secret, because it has hashes of the files with passwords.
+/// The revision record is secret, because it contains hashes of files with passwords.
 pub(super) fn of_revisions(revisions: &Revisions) -> NewFile {
     file(REVISIONS_FILE, revisions, Secrecy::Secret)
 }

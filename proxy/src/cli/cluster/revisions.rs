@@ -1,6 +1,7 @@
-//! Tells a change that an invitation brings from one that was made only on this host. Pure.
+//! Distinguishes a change that an invitation brings from one that was made only on this host. Pure.
 //!
-//! Each host records the sections and files that it has last sent or received. Sending a changed one raises its number.
+//! Each host records the sections and files that it has last sent or received. Sending a changed one increments its
+//! revision number.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -12,7 +13,7 @@ use crate::cli::init::output::NewFile;
 use crate::config::Config;
 
 pub(super) const REVISIONS_FILE: &str = "bindproxy-revisions.json";
-/// It is compared by itself, because each invitation has the address for its host.
+/// This option is compared separately, because each invitation contains the address of its own host.
 const OWN_ADDRESS: &str = "/cluster/address";
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,7 +73,7 @@ pub(super) enum Difference {
     Outdated,
     /// The hosts have no common record.
     Unknown,
-    /// It is incoming, but may be meant only for the inviting host.
+    /// The change comes from the inviting host, but may be meant only for that host.
     OwnAddress,
 }
 
@@ -138,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_change_of_the_inviting_host_alone_is_incoming() {
+    fn a_change_is_incoming_only_if_just_the_inviting_host_made_it() {
         let common = Revisions::after_sending(None, &with("a"));
         for (own, sent, expected) in [
             ("a", "a", None),
@@ -155,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_has_missed_a_change_overwrites_nothing() {
+    fn an_invitation_from_a_host_that_missed_a_change_overwrites_nothing() {
         let backup = Revisions::after_sending(None, &with("a"));
         let current = Revisions::after_sending(Some(backup.clone()), &with("b"));
         for sent in ["a", "c"] {
@@ -165,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_common_record_only_an_addition_is_safe() {
+    fn without_a_common_revision_record_only_additions_are_applied() {
         let record = Revisions::after_sending(None, &with("a"));
         let unrelated = Revisions { origin: record.origin.wrapping_add(1), ..record.clone() };
         for own in [None, Some(&unrelated)] {

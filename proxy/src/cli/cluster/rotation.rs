@@ -1,6 +1,7 @@
 //! `bindproxy cluster rotate-key` and `rotate-certificate`.
 //!
-//! Each has three steps, so that every member accepts the new secret before any uses it, and the old one until none does.
+//! Each rotation has three steps, so that every member accepts the new secret before any member uses it, and accepts
+//! the old secret until no member uses it.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -30,7 +31,8 @@ pub(super) enum Secret {
     Certificate,
 }
 
-/// A rotation that has begun. Only this host has it, because it holds the new certificate until that is used.
+/// The state of a rotation in progress. Only this host has the file, because it holds the new certificate until that is
+/// used.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Progress {
@@ -48,7 +50,8 @@ impl Secret {
         }
     }
 
-    /// Returns the options in which the members must agree before `step`. Otherwise, it would cut one of them off.
+    /// Returns the options in which the members must agree before `step`. Otherwise, the step would disconnect a
+    /// member.
     fn agreed_before(self, step: Step) -> &'static [&'static str] {
         match (self, step) {
             (Self::HashingKey, _) => &[HASH_KEY],
@@ -89,7 +92,7 @@ pub(super) fn rotate(secret: Secret, arguments: &RotateArgs, out: &mut impl Writ
     }
     changes.keep();
     if step == Step::Finish {
-        // If this fails, the file says that `prepare` is next, as its absence does.
+        // Ignore errors: the remaining file says that `prepare` is next, which is also what a missing file means.
         let _ = std::fs::remove_file(output.path(&name));
     }
     // The step is complete even if the output is closed.
@@ -150,7 +153,7 @@ fn change_key(step: Step, site: &mut Site, changes: &mut FileChanges) -> Result<
     };
     let (active, accepted) = (file_changes::read(&current)?, file_changes::read(&previous)?);
     match step {
-        // That key may be the only way to the known-good passwords of users who are on holiday.
+        // The previous key may be the only way to recognize the known-good passwords of users who are on vacation.
         Step::Prepare if active != accepted => Err(ClusterError::Input(format!(
             "a rotation is unfinished, because {0} has another key. Finish it on the host where it began. If you cannot, \
              end it here and discard that key with `cat {1} >{0}`, and update the other members.",

@@ -19,7 +19,7 @@ pub(super) struct Site {
     pub(super) config: Config,
     /// The absolute path of the folder where the relative paths of `main` start.
     pub(super) folder: PathBuf,
-    /// Two invitations at once would otherwise each create a CA.
+    /// A file lock. Without it, two concurrent invitations would each create a CA.
     _lock: Option<File>,
 }
 
@@ -31,7 +31,7 @@ pub(super) struct ConfigFile {
 
 impl Site {
     pub(super) fn read(files: &ConfigFiles) -> Result<Self, ClusterError> {
-        // Such a file could name any file of this host, which the invitation would then contain.
+        // An untrusted configuration file could name any file of this host, which the invitation would then contain.
         if let Some(warning) = files.warning() {
             return Err(ClusterError::Input(warning));
         }

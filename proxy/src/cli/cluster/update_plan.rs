@@ -1,4 +1,4 @@
-//! Decides what `join --update` replaces, what it keeps, and what stops it.
+//! Decides what `join --update` replaces, what it keeps, and what makes it abort.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -15,18 +15,19 @@ const ONLY_HERE: &str = "which was changed only on this host";
 #[derive(Default)]
 pub(super) struct Plan {
     pub(super) replaced: Vec<Part>,
-    /// With the reason.
+    /// The parts that are kept, each with the reason.
     pub(super) kept: Vec<(Part, &'static str)>,
     /// The names of the invitation's files to install.
     pub(super) files: Vec<String>,
 }
 
-/// What this host has now.
+/// This host's current configuration and files.
 struct Own {
     /// `None` if the file is invalid.
     config: Option<Config>,
     hashes: Hashes,
-    /// Where it reads each file of the invitation. The host that founded the cluster may have some outside its folder.
+    /// Where this host reads each file of the invitation. The host that founded the cluster may have some outside its
+    /// folder.
     places: BTreeMap<String, PathBuf>,
 }
 
@@ -143,8 +144,8 @@ fn file_names(sent: &Config) -> BTreeMap<String, String> {
     names
 }
 
-/// Nothing tells whether the inviting host has changed an address for all hosts or for itself, and with another host's
-/// address, this one could not start.
+/// The invitation does not show whether the inviting host changed an address for all hosts or only for itself. With
+/// another host's address, this host could not start.
 fn mark_own_addresses(own: &Config, sent: &Config, differences: &mut Vec<(Part, Difference)>) {
     let listeners = |it: &Config| it.listeners.iter().filter_map(|listener| listener.address).collect::<Vec<_>>();
     let page = |it: &Config| it.status_page.as_ref().map(|page| page.address);

@@ -11,7 +11,7 @@ pub(super) struct Field {
     pub(super) name: &'static str,
     /// The lines for a block mapping, including the name.
     pub(super) lines: Vec<String>,
-    /// The value for a flow mapping. It is JSON, so that a JSON file remains one.
+    /// The value for a flow mapping. It is JSON, so that a JSON file remains valid JSON.
     pub(super) json: serde_json::Value,
 }
 

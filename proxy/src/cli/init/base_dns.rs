@@ -14,8 +14,8 @@ use crate::upstream::server::Target;
 use crate::upstream::server::permits::Permits;
 use crate::upstream::unpooled_reads;
 
-/// A directory denies a hidden entry like a missing one. So a base DN passes if its whole naming context is hidden,
-/// as it is before the service account has its access rule.
+/// A directory responds to a hidden entry as it does to a missing one. So a base DN is accepted if its whole naming
+/// context is hidden, as it is before the service account has its access rule.
 pub(super) async fn verify(
     dialer: &Dialer,
     target: &Arc<Target>,

@@ -28,7 +28,7 @@ pub(super) fn files(setup: &Setup, listening: &Listening, layout: Layout) -> Vec
     files.push(NewFile::new(TOKEN_FILE, token.as_bytes(), Secrecy::Secret));
     files.extend(password_file(setup));
     if let Some(tls) = &setup.inputs.server_tls {
-        // A file from the user may contain the key too.
+        // A certificate file supplied by the user may contain the private key too.
         let secrecy = if tls.is_generated { Secrecy::Public } else { Secrecy::Secret };
         let certificate = NewFile::new(CERTIFICATE_FILE, &tls.certificate.contents, secrecy);
         files.push(certificate.copied_from(Some(&tls.certificate)));

@@ -47,7 +47,7 @@ pub(super) struct Ca {
 
 pub(super) struct Account {
     pub(super) name: String,
-    /// `None` if the password is to be typed.
+    /// `None` if `init` prompts for the password.
     pub(super) password_file: Option<InputFile>,
 }
 
@@ -64,7 +64,7 @@ pub(super) struct ServerTls {
 
 pub(super) enum Platform {
     Host(Listening),
-    /// With the name of the BindProxy.
+    /// A Kubernetes deployment, with the name of the BindProxy.
     Kubernetes(String),
 }
 

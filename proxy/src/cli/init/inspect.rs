@@ -53,8 +53,8 @@ impl Surveyed {
         }
     }
 
-    /// Returns all suffixes if the default ones omit accounts. Those that show none are included too, because the proxy
-    /// does not report invisible accounts outside of `baseDNs`.
+    /// Returns all suffixes if the default ones omit accounts. Suffixes that show no accounts are included too, because
+    /// the proxy does not report invisible accounts outside of `baseDNs`.
     fn all_suffixes(&self) -> Option<Vec<String>> {
         let Self::Known { directory, is_readable: _, omitted } = self else { return None };
         let all = directory.base_dns.iter().chain(omitted.iter().map(|it| &it.dn));

@@ -32,8 +32,8 @@ fn rereadable(file: &InputFile) -> Option<&Path> {
     (file.path.is_file() && !is_descriptor).then_some(&file.path)
 }
 
-/// Returns the name for a copy of the certificate and of the key, and each original if kubectl can use it. It reads only
-/// PEM. A converted copy has its own name, because the original may be in the same folder.
+/// Returns the file names for copies of the certificate and the key, and each original file if kubectl can use it.
+/// kubectl reads only PEM. A converted copy has its own name, because the original may be in the same folder.
 fn tls_files<'a>(tls: &'a ServerTls, name: &str) -> [(String, Option<&'a Path>); 2] {
     [(&tls.certificate, CERTIFICATE_FILE, "crt"), (&tls.key, KEY_FILE, "key")].map(|(file, copy, extension)| {
         let is_pem = file.contents.split(|byte| *byte == b'\n').any(|line| line.starts_with(b"-----BEGIN "));

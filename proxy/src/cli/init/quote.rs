@@ -52,7 +52,7 @@ mod tests {
     const HOSTILE: &str = "cn=O'Brien\\, \"x\" #1: {$(id)`id`}\ncache: {mode: Shadow}\u{85}\u{2028}\u{ffff}é";
 
     #[test]
-    fn any_text_stays_one_yaml_value_or_comment() {
+    fn any_text_is_quoted_as_one_yaml_value_or_comment() {
         let document = format!("# {}\nname: {}\n", comment(HOSTILE), yaml(HOSTILE));
         assert_eq!(document.lines().count(), 2);
         let read: serde_json::Value = serde_saphyr::from_str(&document).unwrap();
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn any_text_stays_one_shell_word() {
+    fn any_text_is_quoted_as_one_shell_word() {
         for text in [HOSTILE, "", "a b", "~", "plain@corp.example"] {
             let output = Command::new("sh").arg("-c").arg(format!("printf '[%s]' {}", shell(text))).output().unwrap();
             assert_eq!(String::from_utf8(output.stdout).unwrap(), format!("[{text}]"));

@@ -1,4 +1,4 @@
-//! The listener's certificate for a trial.
+//! Generates a self-signed listener certificate for a trial installation.
 
 use bindproxy_certificates::CertifiedKey;
 use bindproxy_terminal::whole;

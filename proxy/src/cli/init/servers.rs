@@ -11,7 +11,7 @@ use super::error::InitError;
 use crate::config::{HostPort, UpstreamTlsMode};
 use crate::upstream::server::TargetAddress;
 
-/// The limit of a BindProxy for the name of an upstream.
+/// The maximum length that a BindProxy allows for the name of an upstream.
 const MAX_NAME_LENGTH: usize = 40;
 const URL_FORM: &str = "use ldaps://HOST or ldap://HOST, with an optional :PORT";
 /// Where Debian, Red Hat, and Alpine put the socket that `ldapi:///` means.

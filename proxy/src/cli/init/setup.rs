@@ -23,7 +23,7 @@ pub(super) const SOFT_LOCKOUT_COMMENT: [&str; 2] = [
 
 /// How much longer than the observation window a failure is cached.
 const TTL_MARGIN: Duration = Duration::from_secs(300);
-/// The limit of the configuration for a TTL.
+/// The maximum TTL that the configuration allows.
 const MAX_TTL_SECONDS: u64 = 366 * 86_400;
 
 pub(super) struct Setup {

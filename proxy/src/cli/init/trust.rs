@@ -24,7 +24,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(10);
 const REFERS_TO_CLEARTEXT: &str = "is a domain controller, so the proxy must connect with LDAPS. Otherwise, it refers \
     the proxy's LDAPS clients to ldap://, where they send their passwords in cleartext.";
 
-/// A server that has answered over a connection that is verified as the user has asked.
+/// A server that has responded over a connection that was verified in the way that the user requested.
 pub(super) struct Server {
     pub(super) url: ServerUrl,
     pub(super) verification: Verification,
@@ -38,7 +38,7 @@ pub(super) enum Verification {
     Cleartext,
     SystemStore,
     CaFile,
-    /// With the certificates in PEM format.
+    /// The server is verified by these pinned certificates, in PEM format.
     Pinned(String),
 }
 

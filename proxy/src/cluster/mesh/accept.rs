@@ -43,7 +43,7 @@ pub(in crate::cluster) async fn run(mesh: Rc<Mesh>, listener: TcpListener) {
     }
 }
 
-/// A greeting that counts as under way until this is dropped.
+/// A peer handshake (greeting) that counts as in progress until this is dropped.
 #[must_use = "dropping it ends the greeting"]
 struct Greeting {
     mesh: Rc<Mesh>,
@@ -76,11 +76,11 @@ async fn greet(greeting: Greeting, stream: TcpStream, address: SocketAddr, displ
                 mesh.metrics().rejected(rejection);
             }
             match rejection {
-                // Any client can cause these in any number, so they are counted but not logged as warnings.
+                // Any client can cause any number of these errors, so they are counted but not logged as warnings.
                 None | Some(ClusterRejection::Timeout | ClusterRejection::Limit) => {
                     tracing::debug!(%address, %error, "a greeting on the cluster port failed");
                 }
-                // The greeting has warned with both versions.
+                // The greeting code has already logged a warning with both versions.
                 Some(ClusterRejection::Version) => tracing::debug!(%address, %error, "rejected a cluster member"),
                 Some(_) => tracing::warn!(%address, %error, "rejected a connection to the cluster port"),
             }

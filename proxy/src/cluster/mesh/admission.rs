@@ -1,4 +1,4 @@
-//! Decides which greeting on the cluster port has to end when there are too many. Pure.
+//! Decides which pending handshake (greeting) on the cluster port to close when there are too many. Pure.
 //!
 //! Any client that reaches the port can open connections and say nothing. A member speaks at once, so the connection
 //! that has been silent for longest is closed first, and a new one is never turned away.
@@ -12,9 +12,9 @@ use tokio::sync::oneshot;
 /// Closes the connection of a greeting when it is dropped.
 pub(super) type CloseOnDrop = oneshot::Sender<Infallible>;
 
-/// The most greetings under way at the same time.
+/// The maximum number of concurrent greetings.
 const MAX_GREETINGS: usize = 256;
-/// The most of them from one address.
+/// The maximum number of concurrent greetings from one address.
 const MAX_GREETINGS_PER_ADDRESS: usize = 8;
 
 /// Identifies a greeting; later ones are greater.
@@ -28,7 +28,7 @@ struct Greeting<T> {
     connection: T,
 }
 
-/// The greetings under way. `T` is a handle that closes a connection.
+/// The greetings in progress. `T` is a handle that closes a connection.
 #[derive(Debug)]
 pub struct Greetings<T> {
     next: u64,
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn one_address_takes_no_room_from_others() {
+    fn many_connections_from_one_address_do_not_evict_those_from_others() {
         let mut greetings = Greetings::default();
         greetings.begin(address(1), 0);
         for number in 1..=MAX_GREETINGS_PER_ADDRESS {

@@ -1,4 +1,4 @@
-//! Tells the overview of the cluster what dialing has found.
+//! Reports the results of connection attempts to the cluster overview.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Finds the addresses of other members, again and again, and dials them.
+//! Periodically discovers the addresses of other members, and dials them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -20,9 +20,9 @@ const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
 /// The interval while this process joins and shortly after. The names of a new StatefulSet appear one by one, and name
 /// servers cache for some seconds that a name did not exist. A member that joined alone must find the others soon.
 const STARTUP_LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
-/// The duration of this phase, from the start.
+/// How long after the start the shorter lookup interval applies.
 const STARTUP_DURATION: Duration = Duration::from_secs(20);
-/// How long a starting member waits for a remembered one that neither answers nor refuses the connection.
+/// How long a starting member waits for a previously known member that neither answers nor refuses the connection.
 const WAIT_FOR_REMEMBERED: Duration = Duration::from_secs(1);
 /// The shortest interval, however many connections are lost at once.
 const MIN_LOOKUP_INTERVAL: Duration = Duration::from_millis(250);
@@ -52,7 +52,7 @@ impl PeerSource {
         }
     }
 
-    /// Returns it as an entry of `cluster.discovery.static`.
+    /// Returns this source as an entry of `cluster.discovery.static`.
     pub fn entry(&self) -> Option<String> {
         match self {
             Self::Address(address) => Some(address.to_string()),
@@ -79,8 +79,8 @@ pub(in crate::cluster) async fn run(mesh: Rc<Mesh>, places: Vec<PeerSource>) {
         let is_first = mesh.is_joining() || mesh.process_now().since(started) < STARTUP_DURATION;
         let often = if is_first { STARTUP_LOOKUP_INTERVAL } else { LOOKUP_INTERVAL };
         let interval = often.mul_f64(rand::rng().random_range(0.8..1.2));
-        // A lost connection may mean that a member has moved, and an accepted one that there is a new member. A hundred
-        // of them at once are one reason for a lookup.
+        // A lost connection may mean that a member has moved, and an accepted one that there is a new member. Many such
+        // events at once trigger only one lookup.
         if tokio::time::timeout(interval, mesh.ask_again.notified()).await.is_ok() {
             tokio::time::sleep(MIN_LOOKUP_INTERVAL).await;
         }
@@ -99,7 +99,7 @@ pub(in crate::cluster) async fn dial_when_due(mesh: Rc<Mesh>) {
         match next {
             Some(next) => {
                 let wait = mesh.process_now().until(next);
-                // The plan knows whether the time has come or something has changed.
+                // The result does not matter: the dial plan is checked after a timeout and after a change alike.
                 let _ = tokio::time::timeout(wait, mesh.plan_changed.notified()).await;
             }
             None => mesh.plan_changed.notified().await,

@@ -103,7 +103,7 @@ impl GreetingError {
     }
 }
 
-/// A stream to a member, and the bytes that came behind its greeting.
+/// A stream to a member, and the bytes that were received after its greeting.
 pub(super) struct Greeted<S> {
     pub(super) stream: S,
     pub(super) hello: Hello,
@@ -156,8 +156,9 @@ pub(super) async fn answer(
     match refusal {
         None => {
             send_message(mesh, &mut stream, &Message::Hello(mine)).await?;
-            // A member that dials a second address of this one, such as that of a Service, hangs up when it reads the
-            // greeting. So a connection replaces the one in use only after the member has sent something more on it.
+            // A member that dials a second address of this member, such as that of a Service, hangs up when it reads
+            // the greeting. So a connection replaces the connection in use only after the member has sent something
+            // more on it.
             let is_second = mesh.is_linked(hello.node, Direction::Accepted);
             if is_second && unread.is_empty() && stream.read_buf(&mut unread).await? == 0 {
                 return Err(GreetingError::Alias(hello.node));

@@ -9,7 +9,8 @@ use std::time::Duration;
 use bindproxy_core::cluster::message::NodeId;
 use bindproxy_core::time::ProcessTick;
 
-/// The shortest time for which [`super::dial_plan`] leaves such a member alone, so that the next attempt is a real one.
+/// The shortest time for which [`super::dial_plan`] does not redial such a member. The refusal lasts no longer, so that
+/// the next attempt is not refused automatically.
 const REFUSAL_DURATION: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default)]
@@ -18,7 +19,7 @@ pub(super) struct Incompatible {
 }
 
 impl Incompatible {
-    /// Notes that a member cannot be read. Returns false if that was known.
+    /// Records that a member's messages cannot be decoded. Returns false if that was already known.
     pub(super) fn insert(&mut self, node: NodeId, now: ProcessTick) -> bool {
         self.until.retain(|_, until| now < *until);
         let is_new = !self.contains(node, now);
@@ -40,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_run_of_a_member_is_refused_for_half_a_minute() {
+    fn an_incompatible_member_process_is_refused_for_30_seconds() {
         let mut incompatible = Incompatible::default();
         assert!(incompatible.insert(NodeId(1), ProcessTick(0)));
         assert!(!incompatible.insert(NodeId(1), ProcessTick(29_999)));

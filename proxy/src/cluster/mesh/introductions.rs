@@ -1,6 +1,6 @@
 //! Members introduce each other, so that knowing one of them is enough.
 //!
-//! A Deployment replaces its pods faster than a cached DNS answer expires. The new pods hear only of the old ones, and
+//! A Deployment replaces its pods faster than a cached DNS answer expires. The new pods discover only the old pods, and
 //! without introductions each would be alone once those have gone.
 
 use bindproxy_core::cluster::event::Direction;
@@ -10,10 +10,11 @@ use bindproxy_core::cluster::wire::MAX_INTRODUCTIONS;
 use super::Mesh;
 use super::link::Link;
 
-/// Tells a member that has called who else has. So of any two callers, the later one hears of the earlier one.
+/// Sends a member that has connected the list of the other members that have connected. So of any two such members, the
+/// later one learns of the earlier one.
 ///
-/// It passes on the addresses from which they called. One that this member has dialled may be that of a Service, which
-/// leads to another pod each time.
+/// The list has the addresses from which the members connected. An address that this member has dialled may belong to a
+/// Service, which leads to a different pod each time.
 pub(super) fn send(mesh: &Mesh, to: &Link) {
     if to.is_busy() {
         return;
@@ -36,7 +37,8 @@ pub(super) fn on_message(mesh: &Mesh, from: &Link, message: &Message) {
             mesh.plan.borrow_mut().introduced(members, mesh.process_now());
             mesh.plan_changed.notify_one();
         }
-        // Each member begins a comparison every 10 s, and so hears again of those that it could not reach.
+        // Each member starts a comparison every 10 s, and is then introduced again to the members that it could not
+        // reach.
         Message::Compare { .. } => send(mesh, from),
         Message::Update { phase: MemberPhase::Leaving, keys: _ } => from.has_said_goodbye.set(true),
         _ => {}

@@ -24,7 +24,7 @@ pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Statistics and answers to searches are dropped while this many bytes wait, so that they never delay a lease or the report
 /// of a write.
 const BUSY_QUEUE_BYTES: usize = 256 * 1024;
-/// The most bytes that a TLS record holds.
+/// The maximum size of a TLS record.
 const READ_BYTES: usize = 16 * 1024;
 /// A buffer that grew beyond this is shrunk when it is empty.
 pub(super) const MAX_IDLE_BUFFER_BYTES: usize = 64 * 1024;
@@ -51,11 +51,12 @@ pub(super) enum LinkEnd {
 pub(super) struct Link {
     pub(super) id: LinkId,
     pub(super) direction: Direction,
-    /// The run of the member at the other end.
+    /// The ID of the member process at the other end. It changes with each restart.
     pub(super) node: NodeId,
     /// The member's name, for the log.
     pub(super) name: String,
-    /// Where it seems to listen: the address of the other end, with the port of its greeting.
+    /// The address on which the member presumably listens: the address of the other end, with the port from its
+    /// greeting.
     pub(super) listens: SocketAddr,
     pub(super) has_said_goodbye: Cell<bool>,
     pub(super) outbox: Outbox,

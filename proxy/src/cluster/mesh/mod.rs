@@ -49,7 +49,7 @@ use crate::cluster::waiter::Waiter;
 use crate::metrics::{ClusterMetrics, Metrics};
 use crate::tls::PeerTls;
 
-/// The most connections with other members. Further incoming ones are refused.
+/// The maximum number of connections with other members. Further incoming ones are refused.
 const MAX_LINKS: usize = 1_024;
 
 /// The parts of the process that the cluster's thread uses.
@@ -87,7 +87,7 @@ pub(super) struct Mesh {
     links: RefCell<BTreeMap<LinkId, Rc<Link>>>,
     next_link: Cell<u64>,
     events: mpsc::Sender<NodeEvent>,
-    /// Sessions that wait for the owner of a name.
+    /// Sessions that wait for a name's coordinating member.
     pub(super) asks: RefCell<BTreeMap<AskId, mpsc::UnboundedSender<Permission>>>,
     pub(super) gathers: RefCell<BTreeMap<u64, mpsc::UnboundedSender<GatherReply>>>,
     next_gather: Cell<u64>,
@@ -163,12 +163,12 @@ impl Mesh {
         self.node.borrow().hello(&self.process.cache, self.process.time.now())
     }
 
-    /// Returns whether there is a connection in this direction with this run of a member.
+    /// Returns whether there is a connection in this direction with this member process.
     pub(super) fn is_linked(&self, node: NodeId, direction: Direction) -> bool {
         self.links.borrow().values().any(|link| link.node == node && link.direction == direction)
     }
 
-    /// Notes that this member cannot read another one, says so, and closes the connections with it.
+    /// Records and logs that this member cannot decode another member's messages, and closes the connections with it.
     pub(super) fn cannot_read(&self, member: &Hello, error: &dyn Display) {
         if self.incompatible.borrow_mut().insert(member.node, self.process_now()) {
             tracing::warn!(
@@ -189,7 +189,8 @@ impl Mesh {
         self.incompatible.borrow().contains(node, self.process_now())
     }
 
-    /// Returns whether a member may know failed binds that this one cannot get, because they cannot talk.
+    /// Returns whether a member may know failed binds that this one cannot get, because their protocols are
+    /// incompatible.
     pub(super) fn has_incompatible(&self) -> bool {
         !self.incompatible.borrow().is_empty(self.process_now()) || self.plan.borrow().has_incompatible()
     }

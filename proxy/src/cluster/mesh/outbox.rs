@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use tokio::sync::Notify;
 
-/// The most bytes of facts that may wait. Further ones are dropped, and anti-entropy repairs the loss.
+/// The maximum size of the queued facts. Further facts are dropped, and anti-entropy repairs the loss.
 pub(super) const MAX_QUEUED_BYTES: usize = 4 * 1024 * 1024;
 /// Additional room for messages that must not be lost, for when facts fill the rest.
 const RESERVE_BYTES: usize = 1024 * 1024;
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn facts_over_the_bound_are_dropped_and_the_rest_still_finds_room() {
+    async fn facts_beyond_the_queue_limit_are_dropped_but_other_messages_are_still_queued() {
         let outbox = Outbox::default();
         let quarter = frame(MAX_QUEUED_BYTES / 4);
         for _ in 0..4 {
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn small_frames_share_a_write_and_a_closed_outbox_is_emptied_first() {
+    async fn small_frames_share_a_write_and_queued_frames_are_still_written_after_close() {
         let outbox = Outbox::default();
         for _ in 0..10 {
             outbox.push(&frame(100), true);

@@ -72,7 +72,7 @@ impl Mesh {
         let frame: Frame = bytes.into();
         let (now, metrics, kind) = (self.process_now(), self.metrics(), link::kind(message));
         for link in links {
-            // A connection that is gone is about to be reported to the node.
+            // If the connection is gone, the node is about to be notified of that.
             let Some(link) = self.links.borrow().get(link).cloned() else { continue };
             match link.send(message, &frame, repairable, now) {
                 Pushed::Queued => metrics.message(MessageDirection::Out, kind, frame.len()),
@@ -89,7 +89,7 @@ impl Mesh {
         let mut asks = self.asks.borrow_mut();
         if let Some(replies) = asks.get(&ask) {
             let more = permission == Permission::Waiting;
-            // A session that is gone has withdrawn its question, and that event is on its way.
+            // If the session is gone, it has withdrawn its request, and that event is already queued.
             let _ = replies.send(permission);
             if !more {
                 asks.remove(&ask);

@@ -36,7 +36,7 @@ pub(super) async fn run<S: Stream>(
     });
     gauge.inc();
     tracing::debug!(member = %link.name, %address, ?direction, "a connection with a member is up");
-    // The node hears of the connection before its first message, because both take the same channel.
+    // The node learns of the connection before its first message, because both events use the same channel.
     let end = match mesh.report(NodeEvent::Linked { link: id, direction, hello: hello.clone() }).await {
         Ok(()) => serve(mesh, &link, stream, unread).await,
         Err(_) => LinkEnd::Ended("the process is shutting down"),
@@ -55,14 +55,14 @@ pub(super) async fn run<S: Stream>(
     if link.has_said_goodbye.get() { Parting::Goodbye } else { Parting::Silence }
 }
 
-/// Dials back the member that opened a connection, because facts and questions go only over connections that this node
+/// Dials back the member that opened a connection, because facts and requests go only over connections that this node
 /// dialled. Returns the address to forget when the connection ends.
 fn called(mesh: &Mesh, link: &Link) -> Option<SocketAddr> {
     let reached = mesh.is_linked(link.node, Direction::Dialled);
     let now = mesh.process_now();
     let remembered = mesh.plan.borrow_mut().called(link.listens, reached, now);
     if !reached {
-        // Its real address may differ from the apparent one, so known addresses are tried again too.
+        // The member's real address may differ from the apparent one, so retry the known addresses too.
         mesh.plan.borrow_mut().retry_now(now);
         mesh.plan_changed.notify_one();
         mesh.ask_again.notify_one();
@@ -90,7 +90,8 @@ async fn read(mesh: &Rc<Mesh>, link: &Link, mut stream: ReadHalf<impl Stream>, u
                     let metrics = mesh.metrics();
                     metrics.message(MessageDirection::In, kind(&message), bytes);
                     introductions::on_message(mesh, link, &message);
-                    // This waits while the node is behind, so that the queue of the other side fills and not this one.
+                    // This waits while the node has a backlog, so that backpressure fills the other side's queue and
+                    // not this member's.
                     if mesh.report(NodeEvent::Received { link: link.id, message }).await.is_err() {
                         return LinkEnd::Ended("the process is shutting down");
                     }
@@ -130,7 +131,7 @@ async fn write(mesh: &Rc<Mesh>, link: &Link, mut stream: WriteHalf<impl Stream>)
             break;
         }
     }
-    // The goodbye is a courtesy; a member that is gone does not receive it.
+    // The shutdown is best effort: a member that is gone does not receive it.
     let _ = tokio::time::timeout(CLOSE_TIMEOUT, stream.shutdown()).await;
     LinkEnd::Ended(link.why.get().unwrap_or("closed"))
 }

@@ -25,9 +25,9 @@ pub struct ClusterFiles {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Fingerprints {
-    /// Another release may write the same settings differently.
+    /// The version of the fingerprint format. Another release may serialize the same settings differently.
     schema: u32,
-    /// With each hashing key, the current one first.
+    /// The fingerprints under each hashing key, the current key first.
     keyed: Vec<Keyed>,
 }
 
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn every_step_of_a_key_rotation_is_no_difference_but_two_new_keys_are() {
+    fn steps_of_a_key_rotation_are_not_reported_as_a_difference_but_two_new_keys_are() {
         let of = |own: &[u8], theirs: &[u8]| member(own, &[]).compare(&member(theirs, &[])).unwrap();
         for (own, theirs) in [(&[1, 2][..], &[1][..]), (&[2, 1], &[1, 2]), (&[2], &[2, 1]), (&[2, 1], &[1])] {
             assert_eq!(of(own, theirs), Comparison { settings: vec![], rotation: vec![HASH_KEY.to_owned()] });

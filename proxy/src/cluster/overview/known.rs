@@ -12,7 +12,7 @@ const MAX_MEMBERS: usize = 256;
 /// What has answered at an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// With its node name. It may be this member.
+    /// A member has answered, with this node name. It may be this member itself.
     Member(String),
     Failed(MissingReason),
 }
@@ -26,8 +26,8 @@ pub struct Sightings {
     pub answers: BTreeMap<SocketAddr, Answer>,
 }
 
-/// By node name, including this member. An entry of `cluster.discovery.static` is the name of a member that was removed
-/// before it was ever met.
+/// The known members by node name, including this member. A member that was removed before it was ever met is stored
+/// under its entry in `cluster.discovery.static`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct KnownMembers(BTreeMap<String, Known>);
@@ -36,7 +36,7 @@ pub struct KnownMembers(BTreeMap<String, Known>);
 #[serde(default, rename_all = "camelCase")]
 struct Known {
     address: Option<SocketAddr>,
-    /// The entries of `cluster.discovery.static` that have led to it.
+    /// The entries of `cluster.discovery.static` that have led to this member.
     listed_as: BTreeSet<String>,
     /// Counts `cluster remove` and `--undo`, so that the later one wins. It is odd while the member is removed.
     removals: u32,
@@ -63,7 +63,7 @@ impl Sightings {
         }
     }
 
-    /// Returns the most telling reason why nobody is reached at these places.
+    /// Returns the most informative reason why no member is reachable at these addresses.
     fn reason<'a>(&self, address: Option<SocketAddr>, entries: impl Iterator<Item = &'a String>) -> MissingReason {
         let mut answers: Vec<&Answer> = address.and_then(|address| self.answers.get(&address)).into_iter().collect();
         let (mut reasons, mut is_dialed) = (Vec::new(), address.is_some());
@@ -92,8 +92,8 @@ impl KnownMembers {
         self.0.contains_key(name)
     }
 
-    /// Adds what another member knows. An address that this member has found stays, because addresses may be translated.
-    /// Only the others know where they reach this member.
+    /// Merges what another member knows. An address that this member has found is kept, because addresses may be
+    /// translated. Only the other members know at which address they reach this member.
     pub(super) fn merge(&mut self, other: Self, own_name: &str) {
         for (name, Known { address, listed_as, removals }) in other.0 {
             let Some(known) = self.entry(&name) else { continue };
@@ -169,7 +169,7 @@ impl KnownMembers {
         Some(owner.map_or(entry, |(name, _)| name).clone())
     }
 
-    /// Returns the change, for the other members.
+    /// Marks a member as removed or not. Returns the change to send to the other members.
     pub(super) fn set_removed(&mut self, name: &str, is_removed: bool, sightings: &Sightings) -> Self {
         let known = self.0.entry(name.to_owned()).or_default();
         known.listed_as.extend(sightings.listed.keys().filter(|entry| *entry == name).cloned());
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listed_host_is_absent_under_its_entry_until_it_is_met_and_then_under_its_name() {
+    fn a_missing_host_is_reported_by_its_list_entry_until_it_is_met_and_then_by_its_node_name() {
         let mut known = KnownMembers::default();
         assert_eq!(absent_after(&mut known, &["a", ""]), ["host2.example:7946"]);
         assert!(absent_after(&mut known, &["a", "b", "c"]).is_empty());
@@ -226,14 +226,14 @@ mod tests {
     }
 
     #[test]
-    fn a_new_name_at_the_same_place_replaces_the_former_one() {
+    fn a_new_node_name_at_the_same_address_replaces_the_former_one() {
         let mut known = KnownMembers::default();
         absent_after(&mut known, &["a", "b", "c"]);
         assert!(absent_after(&mut known, &["a", "new b", "new c"]).is_empty());
     }
 
     #[test]
-    fn a_member_that_cannot_reach_its_own_entry_does_not_miss_itself() {
+    fn a_member_that_cannot_reach_its_own_entry_does_not_report_itself_as_missing() {
         let (mut known, mut of_other) = (KnownMembers::default(), KnownMembers::default());
         let (present, sightings) = (["a", "b"].into(), seeing(&["", "b"]));
         assert!(known.absent(&["host1", "b"].into(), &sightings).is_empty());
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_passes_on_the_address_at_which_the_others_reach_it_and_not_its_loopback_address() {
+    fn a_member_shares_the_address_at_which_others_reach_it_and_not_its_loopback_address() {
         let (mut known, mut of_other) = (KnownMembers::default(), KnownMembers::default());
         let mut sightings = seeing(&["", "b"]);
         sightings.answers.insert(([127, 0, 1, 1], 7946).into(), Answer::Member("a".to_owned()));
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_removal_and_its_undoing_outrank_what_a_restored_member_knows() {
+    fn a_removal_and_its_undo_take_precedence_over_the_list_of_a_restored_member() {
         let mut known = KnownMembers::default();
         absent_after(&mut known, &["a", "b"]);
         let (backup, sightings) = (known.clone(), seeing(&["a", ""]));

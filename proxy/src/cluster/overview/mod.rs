@@ -26,9 +26,9 @@ pub use self::warnings::warnings;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Oversight {
-    /// With static discovery: they stay until they are removed, and have the same settings.
+    /// With static discovery: members are expected to stay until they are removed, and to have the same settings.
     PresenceAndSettings,
-    /// With DNS discovery, members come and go.
+    /// With DNS discovery: members come and go, so only their settings are compared.
     Settings,
     /// Without a cluster, or with the operator, which rolls out the settings and reports the weakest pod itself.
     #[default]
@@ -42,7 +42,8 @@ pub enum Oversight {
 pub struct Profile {
     oversight: Oversight,
     fingerprints: Fingerprints,
-    /// It leaves out the other members, or two of them would keep each other's past verdict alive.
+    /// The member's own safety verdict. It ignores the other members, or two members would keep each other's outdated
+    /// verdict alive.
     verdict: Option<Safety>,
     members: KnownMembers,
 }
@@ -128,8 +129,8 @@ impl Overview {
         self.0.lock().own.members.is_obsolete(entry)
     }
 
-    /// Takes the replies to one round of questions. `None` stands for a release that has no profile. A member that has
-    /// not replied keeps its last profile while it is connected.
+    /// Records the replies to one round of profile queries. `None` stands for a release that has no profile. A member
+    /// that has not replied keeps its last profile while it is connected.
     pub fn note_profiles(&self, replies: Vec<(String, Option<Profile>)>, report: &ClusterReport) {
         let state = &mut *self.0.lock();
         let mut met = BTreeSet::from([report.node.clone()]);
@@ -217,7 +218,7 @@ pub fn weakest(report: &ClusterReport) -> Option<Safety> {
     let mut verdicts = Vec::new();
     for member in &report.members {
         verdicts.extend(member.lockout.filter(|it| it.is_at_risk() || *it == Safety::Shadow));
-        // No member's own verdict shows these two.
+        // These two differences between members do not show in any member's own verdict.
         let differs = |section| member.comparison.as_ref().is_some_and(|it| it.settings.iter().any(|it| it == section));
         verdicts.extend(differs(HASH_KEY).then_some(unprotected(UnprotectedReason::DifferentKey)));
         verdicts.extend(differs(SOFT_LOCKOUT).then_some(unprotected(UnprotectedReason::DifferentSoftLockout)));

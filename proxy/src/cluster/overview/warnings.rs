@@ -13,7 +13,7 @@ pub fn warnings(report: &ClusterReport) -> Vec<String> {
                  restart the other members"
             ));
         }
-        // A member without any common key has a warning of its own.
+        // A member that shares no hashing key gets a separate warning.
         if let Some(comparison) = comparison.as_ref().filter(|it| !it.settings.is_empty() && !different_key) {
             warnings.push(format!(
                 "the member {name} differs from {} in {}; copy the correct files with `bindproxy cluster invite HOST | \

@@ -55,12 +55,12 @@ impl fmt::Display for CertificateRole {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CertificateExpiry {
     pub role: CertificateRole,
-    /// Seconds since 1970. Of several certificates in one file, the earliest end counts for a chain, and the latest for
-    /// a bundle of authorities, because a bundle works as long as one of them is valid.
+    /// Seconds since 1970. Of several certificates in one file, the earliest expiry counts for a chain, and the latest
+    /// for a bundle of CAs, because a bundle works as long as one of them is valid.
     pub not_after_unix: i64,
 }
 
-/// A pinned certificate whose file has no later one of the same subject.
+/// A pinned certificate whose file contains no newer certificate for the same subject.
 #[derive(Clone, Debug)]
 pub struct Pin {
     /// The path of its `pinnedCertificateFile`.
@@ -70,8 +70,9 @@ pub struct Pin {
 }
 
 impl Pin {
-    /// Returns true from half of the certificate's lifetime, because automatic renewal comes long before the end. One that
-    /// has expired and is still in use, such as the one that Samba makes for itself, may stay for years.
+    /// Returns true once half of the certificate's lifetime has passed, because automatic renewal happens long before
+    /// expiry. A certificate that has expired and is still in use, such as the one that Samba generates for itself, may
+    /// stay for years.
     pub fn is_due_for_renewal(&self, now_unix: i64) -> bool {
         let tls::Validity { not_before_unix, not_after_unix, .. } = self.validity;
         let notice = EXPIRY_NOTICE_SECONDS.max(not_after_unix.saturating_sub(not_before_unix) / 2);

@@ -44,7 +44,7 @@ pub struct Material {
     pub previous_hash_key: Option<HashKey>,
     /// The bearer token of the admin API. Without it, the API answers only on loopback.
     pub admin_token: Option<AdminToken>,
-    /// The account that reads the directory. `None` means anonymous.
+    /// The service account that reads the directory. `None` means anonymous.
     pub directory_login: Option<DirectoryLogin>,
     pub certificates: Vec<CertificateExpiry>,
     pub pins: Vec<Pin>,

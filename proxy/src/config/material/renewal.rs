@@ -21,7 +21,7 @@ impl Material {
         self.cluster = fresh.cluster.or(self.cluster.take());
     }
 
-    /// Goes back to the authorities, pins and client certificates with which `working` reaches the same upstreams.
+    /// Reverts to the CAs, pins, and client certificates with which `working` reaches the same upstreams.
     pub fn keep_upstream_tls(&mut self, working: &Self) {
         self.upstream_tls.clone_from(&working.upstream_tls);
         self.upstream_trust.clone_from(&working.upstream_trust);

@@ -12,12 +12,11 @@ use super::certificates::{CertificateExpiry, CertificateRole, EXPIRY_NOTICE_SECO
 use super::file::contents;
 use crate::tls::{self, Identity, MaterialError, MaterialFile, PeerError, PeerTls, SharedKeys, Skipped, Trust};
 
-/// The inputs besides the named files.
+/// The inputs from the environment, besides the files that the configuration names.
 pub(crate) struct Surroundings {
     /// The wall clock, in seconds since 1970.
     pub(crate) now_unix: i64,
-    /// The system's authorities, for upstreams without `caFile`. There are over a hundred, so they are read only if
-    /// needed.
+    /// The system's CAs, for upstreams without `caFile`. There are over a hundred, so they are read only if needed.
     pub(crate) system_roots: LazyCell<Result<Arc<RootCertStore>, MaterialError>>,
 }
 
@@ -46,7 +45,7 @@ impl TlsFiles<'_> {
             (ClientCertificate::None, _) => tls::ClientAuthentication::None,
             (ClientCertificate::Optional, Some(roots)) => tls::ClientAuthentication::Optional(roots),
             (ClientCertificate::Required, Some(roots)) => tls::ClientAuthentication::Required(roots),
-            // The missing authorities are reported already. The proxy never falls back to a weaker configuration.
+            // The missing CAs are reported already. The proxy never falls back to a weaker configuration.
             (ClientCertificate::Optional | ClientCertificate::Required, None) => return None,
         };
         let identity = identity?;
@@ -75,7 +74,7 @@ impl TlsFiles<'_> {
                 let role = CertificateRole::Client(remote.clone());
                 Some(self.identity((&certificate_path, certificate), (&key_path, key), &role)?)
             }
-            // The rules report a certificate without a key, and a key without a certificate.
+            // The validation rules already report a certificate without a key, and a key without a certificate.
             (None, None) | (Some(_), None) | (None, Some(_)) => None,
         };
         let trust = trust?;
@@ -134,7 +133,7 @@ impl TlsFiles<'_> {
         let roots = self.authorities("cluster.caFile", &cluster.ca_file, &CertificateRole::ClusterCa);
         let (identity, roots) = (identity?, roots?);
         if !is_cluster_name(&cluster.name) {
-            // No certificate could carry this name. The rules have reported it already.
+            // No certificate could carry this name. The validation rules have reported it already.
             return None;
         }
         let now = identity.moment_of_validity(self.surroundings.now_unix);
@@ -181,7 +180,7 @@ impl TlsFiles<'_> {
             Err(error) => {
                 let path = match error {
                     MaterialError::BadCertificate { .. } | MaterialError::Version1 => certificate.0,
-                    // After a renewal, the key is the file that is usually forgotten.
+                    // Blame the key: after a renewal, it is usually the key file that was not updated.
                     _ => key_path,
                 };
                 self.report.problem(path, &[certificate.0], error.to_string(), error.remedy());

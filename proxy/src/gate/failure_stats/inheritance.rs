@@ -1,4 +1,4 @@
-//! Lets the statistics outlive the process at another member.
+//! Hands the statistics over to another member, so that they outlive this process.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -19,7 +19,7 @@ use super::{MAX_EVENTS, table_of};
 use crate::gate::Gate;
 use crate::metrics::{BindDecision, BindResult};
 
-/// These fit into one message, also with the longest names.
+/// This many devices fit into one message, even with the longest names.
 const DEVICES_PER_PARCEL: usize = 200;
 const EVENTS_PER_PARCEL: usize = 4_096;
 
@@ -29,11 +29,11 @@ pub enum Parcel {
     Counts(DailyCounts, Ages),
     Events(Vec<RecordedEvent>),
     Devices(Vec<Offender>),
-    /// For each table of devices.
+    /// The losses of each device table.
     Losses(Vec<Losses>),
 }
 
-/// The statistics that have no names.
+/// The statistics that contain no bind names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct DailyCounts {
@@ -46,11 +46,11 @@ pub struct DailyCounts {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Extent {
-    /// The start of this process, or of the earliest from which it has inherited.
+    /// The start of this process, or of the earliest process from which it has inherited statistics.
     pub began: Age,
     /// The end of the latest gap in the statistics of any member.
     pub gap: Option<Age>,
-    /// The members that this one knows to have a part.
+    /// The number of members that this member knows to hold part of the statistics.
     pub members: usize,
 }
 
@@ -102,7 +102,7 @@ impl Gate {
         }
     }
 
-    /// Notes that failed binds of this member were not told to those that are away.
+    /// Records that some failed binds at this member were not reported to the absent members.
     pub fn note_untold_binds(&self) {
         self.failure_stats.continuity.lock().note_untold_binds();
     }
@@ -120,7 +120,7 @@ impl Gate {
         self.note_returned(returned);
     }
 
-    /// Returns the absent runs about which the other members should be asked now.
+    /// Returns the absent member processes about which the other members should be asked now.
     pub fn begin_handover_inquiry(&self) -> Option<Vec<NodeId>> {
         self.failure_stats.continuity.lock().begin_inquiry(self.unix_milliseconds())
     }
@@ -150,7 +150,7 @@ impl Gate {
         parcels
     }
 
-    /// Takes back parcels for which no heir was left, so that the state file keeps their counts.
+    /// Takes back parcels that no other member could receive, so that the state file keeps their counts.
     pub fn take_back(&self, parcel: Parcel) {
         match parcel {
             Parcel::Counts(counts, _) => {

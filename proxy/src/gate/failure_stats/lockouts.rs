@@ -98,7 +98,7 @@ impl Gate {
         }
     }
 
-    /// Returns true if so many names have failed since the day `first` that lockouts may have gone unnoticed.
+    /// Returns true if too many names have failed since the day `first` to be sure that every lockout was noticed.
     pub fn may_have_missed_lockouts(&self, first: Day) -> bool {
         let now = self.failure_stats.unix(self.clock.now());
         let ago = self.missed_lockouts_until().map(|until| self.time.now().since(until));

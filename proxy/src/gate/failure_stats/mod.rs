@@ -31,11 +31,11 @@ pub use self::times::{Age, Date};
 use super::Gate;
 use crate::clock::Clock;
 
-/// All devices of a name are in the same table, so that the room does not depend on the number of workers.
+/// All devices of a name are in the same table, so that the capacity does not depend on the number of workers.
 const DEVICE_TABLES: usize = 16;
 /// Pairs of name and address. All tables together hold 10,000 phones that come through three addresses each.
 const PAIRS_PER_TABLE: usize = 2_048;
-/// The most events that are listed. They fit into one reply to another member.
+/// The maximum number of events that are listed. They fit into one reply to another member.
 pub const MAX_EVENTS: usize = 16_384;
 
 pub(super) struct FailureStats {
@@ -45,7 +45,7 @@ pub(super) struct FailureStats {
     devices: [Mutex<Offenders>; DEVICE_TABLES],
     blocked: Mutex<BlockedBinds>,
     lock_sightings: Mutex<LockSightings>,
-    /// By this process's binds alone.
+    /// The lockouts that follow from this process's binds alone.
     lockouts: Lockouts,
     joint_lockouts: JointLockouts,
     /// How the directory locks accounts. `None` while that is not known.
@@ -53,7 +53,7 @@ pub(super) struct FailureStats {
     events: Mutex<EventLog>,
     continuity: Mutex<Continuity>,
     custody: Mutex<Custody>,
-    /// In milliseconds since 1970. `None` while no listener is in shadow mode.
+    /// When shadow mode began, in milliseconds since 1970. `None` while no listener is in shadow mode.
     shadow_began: Mutex<Option<u64>>,
     /// Another member has the statistics now. They stay here only for the last audit events.
     is_handed_over: AtomicBool,
@@ -128,7 +128,7 @@ impl Gate {
         self.failure_stats.blocked.lock().note_right_password(key, name, source, self.time.now());
     }
 
-    /// Returns the latest first.
+    /// Returns the blocked binds, the latest first.
     pub fn blocked_binds(&self) -> Vec<BlockedBind> {
         let mut binds = self.failure_stats.blocked.lock().list();
         binds.sort_unstable_by_key(|bind| std::cmp::Reverse(bind.at));
@@ -177,7 +177,8 @@ impl Gate {
         lists.fold(Ranking::default(), Ranking::and).top(usize::MAX, now)
     }
 
-    /// Takes out the attempts whose password has been accepted since. Returns the last bind of the pairs that are gone.
+    /// Removes the attempts whose password has since been accepted. Returns the time of the last bind among the (name,
+    /// address) pairs that were removed.
     pub fn drop_accepted_passwords(&self, ranking: &mut Ranking) -> Option<Tick> {
         let now = self.time.now();
         let mut dropped_until = None;

@@ -14,12 +14,13 @@ use super::inheritance::{DailyCounts, Extent};
 use super::times::{Age, Date};
 use crate::gate::Gate;
 
-/// A trial of five minutes, a week ago, must not pass for a week in shadow mode. So a longer pause is a gap.
+/// A five-minute trial a week ago must not count as a week in shadow mode. So downtime longer than this counts as a gap
+/// in the statistics.
 const MAX_PAUSE: Duration = Duration::from_secs(3_600);
 /// Enough for 30 members that each restart weekly, during the month that the counts cover.
 const MAX_HANDED_OVER: usize = 256;
 
-/// Random. It stays with a member's counts through its restarts, until they are handed over.
+/// A random ID. It stays with a member's counts across restarts, until they are handed over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CountsId(u64);
 
@@ -58,11 +59,11 @@ pub(super) struct Custody {
     handed_over: VecDeque<CountsId>,
     /// The start of the counts that came from a state file, which has no devices.
     pub(super) since: Option<Date>,
-    /// The start after the last crash, which has lost the counts since the last write.
+    /// The time of the first start after the last crash, which lost the counts since the last write.
     crashed_at: Option<Date>,
     /// Read from the file, and not restored yet.
     saved: Option<SavedCounts>,
-    /// True once the counts of an earlier run were restored, which has taken its devices along.
+    /// True once the counts of an earlier run were restored. The devices of that run are lost.
     is_restored: bool,
 }
 
@@ -165,7 +166,7 @@ impl Gate {
         }
     }
 
-    /// Ends the ID of the counts if another member has taken them, and returns what the others must know.
+    /// Retires the ID of the counts if another member has taken them, and returns what the others must know.
     pub fn conclude_handover(&self) -> Option<HandedOverCounts> {
         let mut custody = self.failure_stats.is_handed_over().then(|| self.failure_stats.custody.lock())?;
         let id = std::mem::replace(&mut custody.id, Custody::new().id);

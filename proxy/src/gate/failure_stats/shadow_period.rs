@@ -1,4 +1,4 @@
-//! Tells for how long shadow mode has run. A site that has enforced for a week and then tries shadow mode has a week of
+//! Tracks how long shadow mode has run. A site that has enforced for a week and then tries shadow mode has a week of
 //! counts, but its "0 right passwords" cover only minutes.
 
 use super::times::Age;

@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_lines_of_a_name_count_and_bad_lines_do_not() {
+    fn all_lines_for_a_name_are_used_and_malformed_lines_are_skipped() {
         let hosts = Hosts::parse(
             "# 10.0.0.9 dc1\n10.0.0.300 dc1\n10.0.0.8\n\t10.0.0.2\tDC1.corp.test dc1 # old\r\n10.0.0.1 dc1 dc1\nfd00::1 dc1",
         );

@@ -1,4 +1,4 @@
-//! Asks for each candidate of a name, and for each candidate the servers, in order.
+//! Queries the name servers, in order, for each candidate of a host name.
 //!
 //! The C library waits 5 s for a silent server, which is longer than a client waits for its connection. Here the next
 //! server is asked much sooner, but the earlier one may still answer.
@@ -13,9 +13,9 @@ use super::name_server::{NameServer, Question};
 use super::replies::{Replies, Reply};
 use super::resolv_conf::Candidate;
 
-/// The time that the last server has before the next candidate is tried too.
+/// How long to wait for the last name server before also trying the next candidate.
 const LAST_SERVER_WAIT: Duration = Duration::from_secs(1);
-/// The time that earlier servers have to find a name after the later ones have not found it.
+/// How long to wait for the earlier name servers after the later ones have not found the name.
 const EARLIER_SERVERS_WAIT: Duration = Duration::from_secs(2);
 
 pub(super) async fn ask(servers: &[Arc<NameServer>], candidates: Vec<Candidate>, question: Question) -> Reply {
@@ -45,7 +45,7 @@ pub(super) async fn ask(servers: &[Arc<NameServer>], candidates: Vec<Candidate>,
     replies.borrow().conclusion()
 }
 
-/// Also ends when no question is open any more.
+/// Also returns when no query is pending any longer.
 async fn found_or(replies: &mut watch::Receiver<Replies>, condition: impl Fn(&Replies) -> bool) {
     let _ = replies.wait_for(|replies| replies.found().is_some() || condition(replies)).await;
 }

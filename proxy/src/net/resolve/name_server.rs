@@ -1,7 +1,7 @@
 //! One name server, with its cache.
 //!
-//! It has a hickory resolver of its own, because one resolver for all servers takes the first SERVFAIL or REFUSED for
-//! the answer, and forgets the failures of all search domains but the last.
+//! Each server has its own hickory resolver, because one resolver for all servers takes the first SERVFAIL or REFUSED
+//! as the answer, and forgets the failures of all search domains but the last.
 
 use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
@@ -24,16 +24,16 @@ use super::replies::{Reply, unanswered};
 use super::resolv_conf::ResolvConf;
 use crate::net::records::Records;
 
-/// The time that a server has to itself before the next one is asked too. hickory repeats a datagram after 333 ms.
+/// How long to wait for a server before also asking the next one. hickory repeats a datagram after 333 ms.
 const HEAD_START: Duration = Duration::from_millis(500);
-/// A little less, so that the question after the head start already knows that the server is silent.
+/// Slightly less than the head start, so that the server is already marked as silent when the next query is sent.
 const SILENT_AFTER: Duration = Duration::from_millis(450);
-/// The time that the answer for IPv6 may come after that for IPv4. Some firewalls drop such questions.
+/// How long to wait for the IPv6 answer after the IPv4 answer. Some firewalls drop AAAA queries.
 const IPV6_GRACE: Duration = Duration::from_millis(250);
 /// The longest time that the absence of a name is cached.
 const MAX_NEGATIVE_TTL: Duration = Duration::from_secs(2);
 const MAX_CACHED_ANSWERS: u64 = 64;
-/// The most questions that stay open after their lookup has ended. Each needs up to six file descriptors.
+/// The maximum number of queries that stay pending after their lookup has ended. Each needs up to six file descriptors.
 const MAX_LINGERING_QUESTIONS: usize = 4;
 
 #[derive(Clone, Copy)]
@@ -46,7 +46,7 @@ pub(super) enum Question {
 pub(super) struct NameServer {
     pub(super) address: IpAddr,
     resolver: Result<TokioResolver, NetError>,
-    /// It has let its head start pass, and has not answered since.
+    /// True if the server did not answer within its head start, and has not answered since.
     is_silent: AtomicBool,
     is_silent_for_ipv6: AtomicBool,
     lingering: Semaphore,
@@ -65,7 +65,7 @@ impl NameServer {
         let options = builder.options_mut();
         options.use_hosts_file = ResolveHosts::Never;
         options.timeout = conf.timeout;
-        // hickory counts only the repetitions.
+        // hickory counts only the retries, not the first attempt.
         options.attempts = conf.attempts - 1;
         options.edns0 = conf.edns;
         options.positive_max_ttl = Some(max_cache_ttl);
@@ -91,9 +91,9 @@ impl NameServer {
         unless(&self.is_silent, HEAD_START)
     }
 
-    /// Calls `tell` with the reply. If the answer for IPv6 is late, it first calls it without that.
+    /// Calls `tell` with the reply. If the IPv6 answer is late, `tell` is first called without it.
     ///
-    /// A few questions go on after `unwanted`, so that a late reply is cached and shows that the server is back.
+    /// A few queries continue after `unwanted`, so that a late reply is cached and shows that the server is back.
     pub(super) async fn ask(
         self: Arc<Self>,
         name: Name,

@@ -1,7 +1,8 @@
-//! A resolver that looks past its cache when a connection has failed.
+//! A resolver that bypasses its cache after a connection has failed.
 //!
-//! The only server is a container, and comes back with another address. Its logins would fail until the cached answer has
-//! expired. But a shorter life of all answers would make clients wait sooner for a name server that is silent.
+//! Suppose that the only directory server is a container that restarts with another address. Logins would fail until
+//! the cached answer has expired. A shorter TTL for all answers is no alternative, because clients would then wait
+//! sooner for an unresponsive name server.
 
 use std::collections::{BTreeSet, HashSet};
 use std::net::IpAddr;
@@ -12,7 +13,7 @@ use parking_lot::Mutex;
 
 use super::{ResolveError, Resolver};
 
-/// However many connections fail, the name servers get a question about their host only so often.
+/// The minimum interval between repeated lookups of a host, however many connections fail.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 pub struct RecheckingResolver {

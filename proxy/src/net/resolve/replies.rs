@@ -1,4 +1,4 @@
-//! What the replies of several servers for several candidates of a name mean together.
+//! Combines the replies of several name servers for several candidates of a name into one result.
 
 use std::net::IpAddr;
 
@@ -103,8 +103,9 @@ impl Replies {
         self.rows.iter().flat_map(Row::before_definite).all(|reply| reply.is_some_and(|reply| reply.ipv6.is_some()))
     }
 
-    /// Returns the first reply with records. While a search domain is unanswered, it takes none from a later domain,
-    /// where the name may be another host's. As in the C library, the name as it is written is still good.
+    /// Returns the first reply with records. While a search domain is unanswered, no reply from a later domain is used,
+    /// because the name may belong to another host there. As in the C library, a reply for the name as written is still
+    /// accepted.
     pub(super) fn found(&self) -> Option<&Reply> {
         let answered = self.rows.iter().take_while(|row| row.is_answered()).count();
         let usable =

@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_c_library_ignores_is_ignored() {
+    fn resolv_conf_content_that_the_c_library_ignores_is_ignored() {
         let clean = "nameserver 10.0.0.1\nnameserver fe80::1\nsearch a.test b.test\noptions ndots:2 attempts:5 use-vc";
         let untidy = "; made by hand\n nameserver 10.0.0.9\n#nameserver 10.0.0.9\nNameserver 10.0.0.9\nnameserver\n\
                       nameserver ns.test\nnameserver\t10.0.0.1 10.0.0.9 # first\r\nnameserver fe80::1%eth0\n\
@@ -121,13 +121,13 @@ mod tests {
     }
 
     #[test]
-    fn without_a_file_this_host_is_asked() {
+    fn without_resolv_conf_the_name_server_on_localhost_is_used() {
         let written = "nameserver 127.0.0.1\ndomain corp.test\noptions ndots:1 timeout:5 attempts:2";
         assert_eq!(ResolvConf::parse("", "proxy.corp.test"), ResolvConf::parse(written, "proxy"));
     }
 
     #[test]
-    fn names_are_completed_in_the_order_of_the_c_library() {
+    fn search_domains_are_tried_in_the_same_order_as_by_the_c_library() {
         for (text, host, expected) in [
             ("search a.test b.test.", "dc", "dc.a.test. dc.b.test. dc."),
             ("search a.test", "dc.x", "dc.x. dc.x.a.test."),

@@ -51,7 +51,7 @@ impl System {
     }
 }
 
-/// What was made of a file. A file that is missing or forbidden counts as empty.
+/// The parsed contents of a file. A file that is missing or forbidden counts as empty.
 struct WatchedFile<T> {
     path: PathBuf,
     last: Mutex<Option<(Option<Version>, Arc<T>)>>,

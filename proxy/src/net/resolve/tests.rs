@@ -19,7 +19,7 @@ const IPV6: IpAddr = IpAddr::V6(Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, 1));
 
 #[derive(Clone, Copy, Debug)]
 enum Says {
-    /// Also an SRV record that points to `dc.corp.test`.
+    /// Answers with this address, and also with an SRV record that points to `dc.corp.test`.
     Address(IpAddr),
     Code(ResponseCode),
     Referral,
@@ -60,7 +60,7 @@ impl Server {
         Self::start(move |_, _| says).await
     }
 
-    /// Says `says` about one name, and does not know the others.
+    /// Starts a server that answers `says` for one name, and does not know any other name.
     async fn about(known: &'static str, says: Says) -> Self {
         Self::start(move |name, _| if name == known { says } else { UNKNOWN }).await
     }
@@ -162,7 +162,7 @@ async fn a_server_that_fails_is_skipped() {
 }
 
 #[tokio::test]
-async fn a_silent_server_loses_its_head_start_until_it_answers() {
+async fn the_resolver_stops_waiting_for_a_silent_server_until_it_answers_again() {
     let says = Arc::new(Mutex::new(Says::Nothing));
     let script = says.clone();
     let first = Server::start(move |_, _| *script.lock()).await;
@@ -178,18 +178,18 @@ async fn a_silent_server_loses_its_head_start_until_it_answers() {
 }
 
 #[tokio::test]
-async fn questions_to_a_silent_server_do_not_pile_up() {
+async fn queries_to_a_silent_server_do_not_pile_up() {
     let host = Host::asking(&[&Server::always(Says::Nothing).await, &Server::always(Says::Address(SECOND)).await], "");
     for number in 0..50 {
         assert_eq!(host.finds(&format!("dc{number}.test")).await, Ok(vec![SECOND]));
     }
-    // Each open question holds the server, once for A and once for AAAA.
+    // Each pending query holds a reference to the server, one for A and one for AAAA.
     let holders = Arc::strong_count(&host.resolver.system.dns().servers[0]);
     assert!(holders < 20, "{holders}");
 }
 
 #[tokio::test]
-async fn a_late_answer_beats_a_later_server_that_does_not_know_the_name() {
+async fn a_late_answer_takes_precedence_over_a_later_server_that_does_not_know_the_name() {
     let public = Server::always(UNKNOWN).await;
     let asked = public.asked.clone();
     let slow =
@@ -200,7 +200,7 @@ async fn a_late_answer_beats_a_later_server_that_does_not_know_the_name() {
 }
 
 #[tokio::test]
-async fn a_name_is_not_absent_while_an_earlier_server_fails() {
+async fn a_name_is_not_reported_as_nonexistent_while_an_earlier_server_fails() {
     let public = Server::always(UNKNOWN).await;
     for (says, what) in [(BROKEN, "answers \"Server Failure\""), (Says::Nothing, "does not answer")] {
         let inner = Server::always(says).await;
@@ -229,7 +229,7 @@ async fn a_failure_in_one_search_domain_is_skipped_but_reported() {
 }
 
 #[tokio::test]
-async fn a_silent_search_domain_is_skipped_only_for_the_name_as_written() {
+async fn an_unanswered_search_domain_falls_back_to_the_name_as_written_but_not_to_later_domains() {
     let server = Server::start(|name, _| match name {
         "dc.corp.test." => Says::Address(FIRST),
         "dc.corp.test.b.test." => Says::Address(SECOND),
@@ -241,7 +241,7 @@ async fn a_silent_search_domain_is_skipped_only_for_the_name_as_written() {
 }
 
 #[tokio::test]
-async fn one_kind_of_address_is_enough() {
+async fn a_lookup_succeeds_with_only_ipv4_or_only_ipv6_addresses() {
     for (v4, v6, expected) in [
         (Says::Address(FIRST), Says::Address(IPV6), &[IPV6, FIRST][..]),
         (Says::Address(FIRST), Says::Nothing, &[FIRST]),
@@ -255,7 +255,7 @@ async fn one_kind_of_address_is_enough() {
 }
 
 #[tokio::test]
-async fn short_names_of_a_cluster_are_completed() {
+async fn short_cluster_names_are_completed_with_the_search_domains() {
     const PEERS: &str = "corp-peers.mail.svc.cluster.local.";
     let server = Server::about(PEERS, Says::Address(FIRST)).await;
     let host =
@@ -284,7 +284,7 @@ async fn the_hosts_file_comes_first_and_needs_no_resolv_conf() {
 }
 
 #[tokio::test]
-async fn changed_files_count_from_the_next_lookup() {
+async fn changed_resolver_files_take_effect_at_the_next_lookup() {
     let host = Host::asking(&[&Server::always(Says::Address(FIRST)).await], "");
     assert_eq!(host.finds("dc.test").await, Ok(vec![FIRST]));
     host.ask(&[&Server::always(Says::Address(SECOND)).await], "");

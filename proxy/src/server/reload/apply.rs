@@ -1,4 +1,4 @@
-//! Gives an accepted configuration to the workers, the caches and the cluster, and publishes it.
+//! Applies an accepted configuration to the workers, the caches and the cluster, and publishes it.
 
 use std::sync::Arc;
 
@@ -74,7 +74,8 @@ impl Reloader {
             }
             let next = present.with_targets(targets);
             self.activate(&next);
-            // What only an unlisted server has shown must not count against the others until their next check.
+            // Compare the servers again now. Otherwise, data seen only at a server that is no longer listed would count
+            // against the other servers until their next check.
             checker::compare(&next.targets, None, self.shared.clock.now());
             self.shared.metrics.connections_limit(next.max_clients);
         }

@@ -41,7 +41,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// How long `bindproxy reload` waits for the verdict. The admin port ends a request after 15 s.
 const VERDICT_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// The most times that one reload loads the files while they keep changing.
+/// The maximum number of times that one reload loads the files while they keep changing.
 const MAX_LOADS: u32 = 5;
 
 /// Watches the configuration files and applies changes.
@@ -72,7 +72,7 @@ enum Cause {
     Change,
     /// No server answered at the last attempt.
     Retry,
-    /// SIGHUP or `bindproxy reload --force`, which ask no server.
+    /// SIGHUP or `bindproxy reload --force`, which apply the configuration without checking any server.
     Insistence(Removal),
 }
 
@@ -95,14 +95,14 @@ struct Attempt {
     answers: Vec<(Servers, Answer)>,
 }
 
-/// A reload cannot go on before the servers of this configuration were asked. Nothing has changed.
+/// The reload cannot continue until the servers of this configuration have been checked. Nothing has changed yet.
 struct NotAsked(Box<Loaded>);
 
 struct Seen {
     files: Vec<PathBuf>,
     fingerprint: Fingerprint,
     certificate_roles: Vec<String>,
-    /// They would be applied if a server answered, so each poll asks again.
+    /// True if the files would be applied once a server answers, so each poll checks the servers again.
     waits_for_server: bool,
 }
 
@@ -249,8 +249,8 @@ impl Reloader {
         self.reload_for(Cause::Insistence(Removal::WhenFinished)).await;
     }
 
-    /// Holds no lock while it asks servers, so that one that hangs holds up neither a correction nor DNS discovery. The
-    /// files may have changed by the time of the answer, and so they are loaded anew.
+    /// Holds no lock while it asks servers, so that a server that hangs delays neither a correction nor DNS discovery.
+    /// The files may have changed by the time of the answer, and so they are loaded anew.
     async fn reload_for(&self, cause: Cause) -> ReloadReport {
         let mut attempt = Attempt { cause, answers: Vec::new() };
         loop {
@@ -298,7 +298,7 @@ impl Reloader {
         Ok(self.report(None))
     }
 
-    /// Returns what the servers of `candidate` have answered, or a good answer if they need not be asked.
+    /// Returns what the servers of `candidate` have answered, or success if they need not be asked.
     fn answer_for(&self, candidate: &Loaded, attempt: &Attempt) -> Result<Answer, NotAsked> {
         let servers = Servers::of(candidate);
         let is_required = !attempt.cause.insists() && self.guards_servers();

@@ -57,8 +57,8 @@ impl Reloader {
     }
 
     fn accepts_tls_files(&self, renewed: &Loaded, attempt: &Attempt) -> Result<bool, NotAsked> {
-        // SIGHUP insists on the new configuration, which was rejected. It must not force a part of it, such as a new CA,
-        // onto the current servers. The next poll asks them.
+        // SIGHUP forces the new configuration, but that was rejected. It must not force a part of it, such as a new CA,
+        // onto the current servers. The next poll checks those servers.
         if attempt.cause.insists() && self.guards_servers() {
             return Ok(false);
         }

@@ -11,7 +11,7 @@ pub struct Client(pub Pipe);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Response {
-    /// With the number of the server.
+    /// A success, with the number of the server that answered.
     Success(usize),
     /// A search for a user has succeeded without an entry.
     NothingFound,

@@ -19,7 +19,7 @@ use crate::net::simulated::{Network, Pipe};
 
 pub const CORRECT: &str = "correct";
 pub const OLD: &str = "old";
-/// Tells an error of a server from one of the proxy.
+/// The diagnostic that distinguishes a server's error from one that the proxy generated.
 pub const SERVER_IS_BUSY: &str = "the server is busy";
 
 /// A line in a server's log.

@@ -1,4 +1,4 @@
-//! What the clients of a story do.
+//! The behavior of the clients in a simulated story.
 
 use std::time::Duration;
 

@@ -10,11 +10,11 @@ use super::run::Run;
 use super::site::{Condition, Data, Event, Naming, Site};
 use crate::codec::code;
 
-/// The documented time in which the proxy follows any change.
+/// The documented time within which the proxy adapts to any change.
 const FAILOVER_SECONDS: u64 = 30;
 /// A server without a `contextCSN` takes over after a pause of 25 s, when a client's request has tested it.
 const LAST_RESORT_SECONDS: u64 = 45;
-/// Enough for the checks that find a server empty.
+/// Enough time for the health checks to detect an empty server.
 const DETECTION_SECONDS: u64 = 18;
 const UNLISTED_SECONDS: u64 = 300;
 /// A pause lasts until 25 s after the start of the last answered check, so at least this long.
@@ -46,28 +46,30 @@ pub enum Violation {
 /// For how many seconds each condition has held at a server without interruption.
 #[derive(Clone, Copy, Default)]
 struct History {
-    /// It is up and complete, and the saved files let a health check see that.
+    /// The server is up and complete, and the saved files let a health check see that.
     valid: u64,
-    /// The same, with the active configuration.
+    /// The server is up and complete, and the active configuration lets a health check see that.
     healthy: u64,
-    /// It answers for its rootDSE.
+    /// The server answers rootDSE searches.
     reachable: u64,
     unreachable: u64,
     in_use: u64,
     configured: u64,
     removed: u64,
-    /// A listing that ends before every member has seen it does not interrupt this.
+    /// DNS does not list the server. A listing that ends before every member has seen it does not reset this count.
     unlisted: u64,
-    /// A listing that one member has seen interrupts this, because that member's new clients have five minutes again.
+    /// DNS does not list the server. A listing that even one member has seen resets this count, because that member's
+    /// new clients get another five minutes.
     unlisted_for_all: u64,
     within_five_minutes: u64,
     visibly_empty: u64,
-    /// Counts only the time in which it is up.
+    /// The server lacks its base entry. Counts only the time in which the server is up.
     without_base: u64,
     failing: u64,
     without_long_fault: u64,
     without_long_silence: u64,
-    /// Logins may have proven that it hides its entries. To anonymous checks, it looks the same after it has lost them.
+    /// Logins may have proven that the server hides its entries. To anonymous checks, it looks the same after it has
+    /// lost them.
     has_hidden_entries: bool,
 }
 
@@ -78,7 +80,7 @@ pub struct Oracle {
     histories: Vec<History>,
     last_event: u64,
     waiting: u64,
-    /// A new password file waits with a change of the servers.
+    /// The password that the proxy uses. A new password file is not applied while a change of the servers is pending.
     active_password: u32,
     /// Each empty server, with a complete one that the proxy has had time to compare it with.
     known_empty: BTreeSet<(usize, usize)>,
@@ -224,7 +226,7 @@ impl Oracle {
             for (complete, other) in self.histories.iter().enumerate() {
                 let witness = self.site.servers[complete];
                 let has_entries = witness.data == Data::Complete && witness.condition != Condition::Refusing;
-                // Only the `contextCSN` tells a complete server from one that has its base entry.
+                // Only the `contextCSN` distinguishes a complete server from one that has only its base entry.
                 let differing = if witness.has_context_csn { u64::MAX } else { own.without_base };
                 let is_comparable = has_entries && differing > 0 && (!witness.is_closed || can_log_in);
                 let both_in_use = own.in_use.min(other.in_use);
@@ -276,8 +278,8 @@ impl Oracle {
     /// The preferred server has one attempt, and all others share another. A move gives the password new attempts, unless
     /// it keeps a server that has rejected the password.
     fn allowed_failures(&self, password: u32) -> usize {
-        // If a reload overtakes a change of the password, each member may find that out by itself, and so may the check of
-        // the new servers.
+        // If a reload comes before the matching password change, each member may cause its own failure, and so may the
+        // check of the new servers.
         let is_overtaken = self.has_edit && password >= self.first_password;
         let attempts = if is_overtaken { 2 * self.site.members + usize::from(self.has_trial) } else { 2 };
         let rejections = &self.rejections[&password];
@@ -340,7 +342,7 @@ impl Oracle {
         }
     }
 
-    /// A server that is closed to anonymous clients finds nothing for them without the proxy too.
+    /// A server that is closed to anonymous clients returns no entries to them, with or without the proxy.
     fn check_search(&self, response: Response, began: u64) -> Result<(), Violation> {
         let is_settled = began > self.last_event + FAILOVER_SECONDS;
         let is_judged =
@@ -374,7 +376,7 @@ impl Oracle {
         })
     }
 
-    /// Beside a server with a `contextCSN`, one without it counts as degraded.
+    /// Next to a server with a `contextCSN`, one without it counts as degraded.
     fn is_last_resort(&self, server: usize) -> bool {
         !self.site.servers[server].has_context_csn && self.site.servers.iter().any(|it| it.has_context_csn)
     }

@@ -35,7 +35,7 @@ pub fn simulate<T>(site: Site, scenario: impl AsyncFnOnce(&mut Run) -> T) -> T {
         let loaded = run.save(&site);
         for _ in 0..site.members {
             run.members.push(Member::start(&loaded, run.members.first()).await);
-            // The members' timers must not be in step.
+            // Offset the members' timers, so that they do not fire together.
             tokio::time::sleep(Duration::from_millis(1_370)).await;
         }
         scenario(&mut run).await

@@ -1,4 +1,4 @@
-//! All short sequences of events, and long ones from seeds.
+//! Runs all short sequences of events, and long ones generated from seeds.
 //!
 //! `BINDPROXY_SIMULATION_SEED=N` replays one run. `BINDPROXY_SIMULATION_SEEDS=N` runs that many, starting at
 //! `BINDPROXY_SIMULATION_FIRST`, and `BINDPROXY_SIMULATION_EXTRA_EVENTS` extends the short sequences.
@@ -13,7 +13,8 @@ use super::site::{Condition, Data, Event, Naming, Site};
 use super::story::Story;
 
 const QUICK_SEEDS: u64 = 12;
-/// Stories with a situation that only one in thousands has. Their servers and clients are all of the default kind.
+/// Seeds of stories with a situation that occurs only once in thousands. Their servers and clients are all of the
+/// default kind.
 const RARE_SEEDS: [u64; 7] = [
     20_270_103_711_594,
     20_270_103_201_533,
@@ -23,7 +24,7 @@ const RARE_SEEDS: [u64; 7] = [
     20_270_104_108_236,
     20_270_104_111_042,
 ];
-/// The same, with unlike servers and clients.
+/// Seeds of rare stories with varied kinds of servers and clients.
 const RARE_VARIED_SEEDS: [u64; 10] = [
     20_270_105_110_667,
     20_270_105_102_688,
@@ -96,7 +97,7 @@ fn is_edit(event: &Event) -> bool {
 }
 
 #[test]
-fn guarantees_hold_for_each_event_beside_an_empty_server() {
+fn guarantees_hold_for_each_event_while_another_server_is_empty() {
     for naming in [Own, SharedName] {
         enumerate(&Site::of(&[naming; 2]).after(Event::Holds(1, Data::Empty)), BindsFirst, 1, |_| true);
     }
@@ -127,7 +128,7 @@ fn guarantees_hold_for_edits_with_a_rejected_service_account_password() {
 }
 
 #[test]
-fn guarantees_hold_for_each_fault_beside_a_standby_of_another_kind() {
+fn guarantees_hold_for_each_fault_with_a_standby_of_another_kind() {
     let site = Site::of(&[Own; 2]).after(Event::LacksContextCsn(1)).after(Event::LacksPolicyControl(1));
     let mut stories = Vec::new();
     for fault in [Condition::Refusing, Condition::Silent, Condition::Stalled, Condition::Busy] {
@@ -179,7 +180,7 @@ fn story_of(seed: u64) -> Story {
     if RARE_SEEDS.contains(&seed) { story } else { with_variety(story, rng) }
 }
 
-/// Draws other kinds of servers and clients.
+/// Randomly varies the kinds of servers and clients.
 fn with_variety(mut story: Story, rng: &mut ChaCha8Rng) -> Story {
     let site = &mut story.site;
     for server in &mut site.servers {

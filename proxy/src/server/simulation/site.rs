@@ -11,11 +11,11 @@ pub const SHARED_NAME: &str = "ldap.example.org";
 /// How the configuration names a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Naming {
-    /// It has its own upstream.
+    /// The server has its own upstream.
     Own,
-    /// It is in the SRV records of `discover`.
+    /// The server is in the SRV records of `discover`.
     Discovered,
-    /// It is one of the addresses of [`SHARED_NAME`].
+    /// The server is one of the addresses of [`SHARED_NAME`].
     SharedName,
 }
 
@@ -23,18 +23,18 @@ pub enum Naming {
 pub enum Condition {
     Up,
     Refusing,
-    /// It accepts connections, and answers nothing.
+    /// The server accepts connections, but answers nothing.
     Silent,
-    /// It answers only for its rootDSE.
+    /// The server answers only rootDSE searches.
     Stalled,
-    /// It returns `busy` (51), except for its rootDSE.
+    /// The server returns `busy` (51), except for its rootDSE.
     Busy,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Data {
     Complete,
-    /// It has its base entry and [`FIRST_USER`], but no other user and no `contextCSN`.
+    /// The server has its base entry and [`FIRST_USER`], but no other user and no `contextCSN`.
     Partial,
     Empty,
 }
@@ -57,7 +57,7 @@ pub enum Event {
     Rename,
     /// Changes the service account's password in the directory.
     ChangePassword,
-    /// Saves that password in the proxy's file.
+    /// Saves the service account's current password in the proxy's file.
     SavePassword,
 }
 

@@ -42,7 +42,7 @@ fn clients_leave_a_server_that_has_been_unlisted_for_five_minutes_without_interr
 }
 
 #[test]
-fn one_response_with_a_long_ttl_disconnects_no_client() {
+fn one_dns_response_that_omits_a_server_disconnects_no_client_despite_a_long_ttl() {
     simulate(Site { dns_ttl_seconds: 3_600, ..Site::of(&[Discovered; 2]) }, async |run| {
         let client = log_in(run, 0, 0).await;
         run.apply(Omit(0));
@@ -108,7 +108,7 @@ fn a_paged_search_or_transaction_ends_five_minutes_after_the_removal() {
 }
 
 #[test]
-fn a_search_that_begins_after_the_removal_does_not_keep_its_client() {
+fn a_paged_search_begun_after_the_server_was_removed_does_not_delay_the_disconnect() {
     simulate(Site::of(&[Own; 2]), async |run| {
         let mut client = log_in(run, 0, 0).await;
         assert_eq!(client.page(0, 50).await, Success(0));
@@ -194,7 +194,7 @@ fn an_old_password_fails_once_in_the_cluster_at_a_standby_that_only_looks_empty(
 }
 
 #[test]
-fn a_server_that_was_silent_before_the_access_rules_changed_makes_no_other_look_empty() {
+fn stale_data_from_a_silent_server_makes_no_other_look_empty_after_access_rules_change() {
     simulate(Site::of(&[Own; 3]), async |run| {
         for (event, seconds) in [(Becomes(2, Silent), 60), (CloseToAnonymous(0), 7), (CloseToAnonymous(1), 30)] {
             pass(10).await;
@@ -260,7 +260,7 @@ fn a_standby_without_a_context_csn_takes_over_from_two_busy_servers() {
 }
 
 #[test]
-fn an_anonymous_search_is_sent_on_a_distant_connection_that_needs_no_probe() {
+fn an_anonymous_search_succeeds_on_an_idle_high_latency_connection_that_needs_no_probe() {
     simulate(Site { latency_milliseconds: 90, ..Site::of(&[Own]) }, async |run| {
         for idle_seconds in [20, 20, 10, 10] {
             pass(idle_seconds).await;
@@ -270,7 +270,7 @@ fn an_anonymous_search_is_sent_on_a_distant_connection_that_needs_no_probe() {
 }
 
 #[test]
-fn the_port_closes_before_the_client_that_finds_no_server_and_reopens_within_a_second() {
+fn the_port_closes_when_a_client_finds_no_server_and_reopens_within_a_second_of_recovery() {
     simulate(Site::of(&[Own; 2]), async |run| {
         log_in(run, 0, 0).await;
         run.apply(Becomes(0, Refusing));
@@ -285,7 +285,7 @@ fn the_port_closes_before_the_client_that_finds_no_server_and_reopens_within_a_s
 }
 
 #[test]
-fn a_search_outlasts_a_pause_of_24_seconds_that_begins_long_after_the_last_answer() {
+fn a_search_survives_a_24_second_server_pause_that_begins_long_after_the_last_answer() {
     for quiet_seconds in 20..25 {
         simulate(Site::of(&[Own]), async |run| {
             let mut client = log_in(run, 0, 0).await;
@@ -301,7 +301,7 @@ fn a_search_outlasts_a_pause_of_24_seconds_that_begins_long_after_the_last_answe
 }
 
 #[test]
-fn a_login_outlasts_a_pause_beside_an_address_that_never_answers() {
+fn a_login_survives_a_server_pause_while_another_address_never_answers() {
     simulate(Site::of(&[SharedName; 2]).after(Becomes(1, Silent)), async |run| {
         pass(60).await;
         run.apply(Becomes(0, Silent));
@@ -379,7 +379,7 @@ fn the_port_reopens_for_a_server_that_is_too_slow_for_the_checks() {
 }
 
 #[test]
-fn a_search_waits_25_seconds_for_the_only_server_and_an_idle_client_stays() {
+fn a_search_waits_25_seconds_for_the_only_server_and_an_idle_client_stays_connected() {
     for (pause_seconds, expected) in [(24, Success(0)), (28, Response::Disconnected)] {
         simulate(Site::of(&[Own]), async |run| {
             pass(20).await;
@@ -437,7 +437,7 @@ async fn begin_move(run: &mut Run) {
 }
 
 #[test]
-fn an_incorrect_password_fails_once_in_the_cluster_however_long_a_change_waits() {
+fn an_incorrect_password_fails_once_in_the_cluster_however_long_a_reload_is_pending() {
     simulate(before_move(), async |run| {
         begin_move(run).await;
         run.apply(ChangePassword);
@@ -473,7 +473,7 @@ fn a_rejected_password_is_not_tried_again_when_the_new_server_allows_anonymous_r
 }
 
 #[test]
-fn a_move_waits_for_the_data_if_all_servers_hide_their_entries() {
+fn a_move_to_empty_servers_waits_for_their_data_even_if_all_servers_hide_their_entries() {
     let events = [CloseToAnonymous(0), Holds(1, Data::Empty), Holds(2, Data::Empty)];
     simulate(events.into_iter().fold(before_move(), Site::after), async |run| {
         begin_move(run).await;

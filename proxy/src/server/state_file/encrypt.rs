@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_result_equals_that_of_the_aead_library_however_the_message_is_divided() {
+    fn streaming_encryption_matches_the_aead_library_however_the_message_is_split() {
         let (key, nonce) = ([3; 32], [5; 12]);
         let library = LessSafeKey::new(UnboundKey::new(&CHACHA20_POLY1305, &key).unwrap());
         for length in [0, 1, 16, 65, BUFFER_BYTES - 1, BUFFER_BYTES, BUFFER_BYTES + 1, 3 * BUFFER_BYTES + 17] {

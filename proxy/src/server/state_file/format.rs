@@ -19,8 +19,8 @@ use zeroize::Zeroizing;
 use super::encrypt::Encrypting;
 use crate::gate::SavedCounts;
 
-/// The beginning of the file, in clear. Its version stands for the records and the hashes inside too: they may only be
-/// added to, and any other change needs the next version and a migration.
+/// The unencrypted beginning of the file. Its version also covers the records and hashes inside: they may only be
+/// extended, and any other change needs a new version and a migration.
 const HEADER: &[u8] = b"bindproxy state 1\n";
 const BEFORE_VERSION: &[u8] = b"bindproxy state ";
 const CONTEXT: &str = "bindproxy 2026 failed-bind cache: state file";
@@ -35,12 +35,13 @@ const HOST_CLOCK: [u8; 2] = [0xFE, 0];
 const COUNTS: [u8; 2] = [0xFD, 0];
 /// Kind and flags of the empty frame in a file without secrets, whose failures were all repeated by a device.
 const WITHOUT_SECRETS: [u8; 2] = [0xFC, 0];
-/// The facts in one part of a file that is read. Its buffer is large enough for glibc to give it back when it is freed.
+/// The number of facts in one part when a file is read. The part's buffer is large enough for glibc to return it to the
+/// system when it is freed.
 const FACTS_PER_PART: usize = 32_768;
-/// If the host's clock was set back by more than this, nothing tells the age of the file.
+/// If the host's clock was set back by more than this, the age of the file cannot be determined.
 const CLOCK_SET_BACK: std::time::Duration = std::time::Duration::from_secs(60);
 
-/// Why the contents of a file cannot be used, with the remedy.
+/// Why the contents of a file cannot be used, with the fix.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum Unreadable {
     #[error("it is not a state file of bindproxy; give cache.stateFile a path of its own")]
@@ -88,7 +89,7 @@ pub enum SealError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Extent {
     Complete,
-    /// Those that [`bindproxy_core::store::BindCache::without_secrets`] keeps.
+    /// Only the facts that [`bindproxy_core::store::BindCache::without_secrets`] keeps.
     WithoutSecrets,
 }
 
@@ -105,7 +106,7 @@ pub fn seal(saved: &Saved, key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Result<Vec
     write([saved], Extent::Complete, || None, key, nonce, &mut file).map(|()| file)
 }
 
-/// Writes a file part by part. It gets the times of the last part.
+/// Writes a file part by part. The file gets the timestamps of the last part.
 pub(super) fn write(
     parts: impl IntoIterator<Item = impl Borrow<Saved>>,
     extent: Extent,
@@ -255,10 +256,12 @@ fn other_header(contents: &[u8]) -> Unreadable {
     version().map_or(Unreadable::NotAStateFile, Unreadable::LaterFormat)
 }
 
-/// Tells how a file that fails its authentication is damaged, or returns `None` if it was written with another key.
+/// Determines how a file that fails its authentication is damaged, or returns `None` if it was written with another
+/// key.
 ///
 /// The format does not name its key. But the cipher is a stream cipher, so encrypting again yields the plain text, and
-/// only the right key makes that begin like a frame of facts. It is not authentic: nothing but the lengths is used.
+/// only the right key makes that begin like a frame of facts. That text is not authenticated, so only the frame lengths
+/// are used.
 fn damage(sealed: &[u8], key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Option<Unreadable> {
     let mut plain = sealed.to_vec();
     let _tag = encrypt(&mut plain, key, nonce)?;

@@ -1,7 +1,7 @@
 //! The private folder in memory that holds the complete copy of a state file. It outlasts a restart, but not a reboot.
 //!
-//! A copy is named after the nonce of the state file that was written with it. So it is never used with another one,
-//! as after the state file was deleted, restored from a backup, or written by an earlier release.
+//! A copy is named after the nonce of the state file that was written with it. So it is never used with a different
+//! state file, for example after the state file was deleted, restored from a backup, or written by an earlier release.
 
 use std::fs::{self, DirBuilder, File};
 use std::io;
@@ -41,7 +41,7 @@ impl MemoryFolder {
         }
         let folder = parent.join(name);
         DirBuilder::new().recursive(true).mode(0o700).create(&folder)?;
-        // In /dev/shm, any user may have created it first.
+        // In /dev/shm, any user may have created the folder first.
         let found = folder.symlink_metadata()?;
         if !found.is_dir() || found.uid() != user || found.mode() & 0o077 != 0 {
             return Err(unusable(&folder, "is not a private folder of this user"));

@@ -49,7 +49,7 @@ enum ReadError {
     Contents(#[from] Unreadable),
 }
 
-/// The file was not written, and is as it was.
+/// The file was not written, and is unchanged.
 #[derive(Debug, Error)]
 enum WriteError {
     #[error("cannot read the hashing key: {0}")]
@@ -93,13 +93,14 @@ impl StateFile {
     ) -> (Arc<Self>, Vec<Restorable>) {
         let file = Arc::new(Self { role, gate, status, taken_over: Mutex::default() });
         file.update(cache, Urgency::Change);
-        // Only at the start: a reload that goes back to an earlier path would add this run's own counts.
+        // Restore the counts only at startup. Otherwise, a reload that returns to an earlier path would add this run's
+        // own counts.
         let counts = file.taken_over.lock().as_mut().and_then(|taken| taken.counts.take());
         if let Some(counts) = counts {
             file.gate.hold_saved_counts(counts);
         }
         if role == Role::Single && file.gate.restore_counts(false) {
-            // The file still says that its counts are final. After a crash, the next run would take them for complete.
+            // The file still says that its counts are final. After a crash, the next run would treat them as complete.
             file.write_counts(cache, false);
         }
         let saved = file.taken_over.lock().as_mut().map(|taken| std::mem::take(&mut taken.saved)).unwrap_or_default();
@@ -123,7 +124,7 @@ impl StateFile {
         }
     }
 
-    /// Writes the file although it lacks no failed bind, so an error harms no account.
+    /// Writes the file only to update its counts. It lacks no failed bind, so a write error harms no account.
     fn write_counts(&self, cache: &Cache, is_final: bool) {
         let mut taken_over = self.taken_over.lock();
         if let (Some(taken), Some(key_file)) = (taken_over.as_mut(), &cache.key_file)
@@ -181,7 +182,8 @@ impl StateFile {
                 written_at = Instant::now();
             }
             pause = match taken {
-                // A failure must not wait because of a refresh, which is rare already, or a pass that wrote nothing.
+                // After a refresh, which is rare anyway, or a pass that wrote nothing, use the minimum pause, so that
+                // saving a new failure is not delayed.
                 Some(Urgency::Refresh) | None => MIN_WRITE_INTERVAL,
                 Some(Urgency::Change) => MIN_WRITE_INTERVAL.max(began.elapsed() * PAUSE_PER_WRITE_TIME),
             };
@@ -236,7 +238,7 @@ impl StateFile {
         urgency
     }
 
-    /// Gives up a path that is no longer configured.
+    /// Releases a state file path that is no longer configured.
     fn release(taken_over: &mut Option<TakenOver>) {
         if let Some(Ok(folder)) = taken_over.take().map(|taken| MemoryFolder::of(&taken.path)) {
             folder.discard_except(&[]);
@@ -307,7 +309,7 @@ impl StateFile {
         Ok(contents)
     }
 
-    /// Returns the facts of the file's copy in memory if it has one, and else its own.
+    /// Returns the facts of the file's copy in memory if it has one, and otherwise the facts of the file itself.
     fn completed(&self, contents: Contents, memory: Option<&MemoryFolder>, keys: &[&[u8; 32]]) -> SavedFile {
         let Contents { file, counts: _, extent, nonce } = contents;
         if extent == Extent::Complete {
@@ -334,7 +336,7 @@ impl StateFile {
         let (key, time) = (read_key(key_file)?, self.gate.time());
         let (cache, nonce) = (self.gate.cache(), rand::rng().random::<[u8; 12]>());
         let parts = || cache.save_in_parts(self.role, || (time.now(), time.host_time()));
-        // The copy comes first, so that a crash between the two writes leaves the previous pair.
+        // Write the copy in memory first, so that a crash between the two writes leaves the previous file and its copy.
         let memory = MemoryFolder::of(&taken.path);
         let copy = memory.as_ref().map_err(ToString::to_string).and_then(|folder| {
             let copy = folder.copy_for(&nonce);
@@ -359,7 +361,7 @@ impl StateFile {
             let unread = taken.unread.iter().map(|file| PathBuf::from(&file.kept_as));
             folder.discard_except(&unread.chain([taken.path.clone()]).collect::<Vec<_>>());
         }
-        // A later start would otherwise bring back what has been flushed since.
+        // Delete the restored files. Otherwise, a later start would bring back failures that have been flushed since.
         for restored in taken.restored.drain(..).chain([files::restored_copy(&taken.path)]) {
             if let Some(error) = std::fs::remove_file(&restored).err().filter(|it| it.kind() != io::ErrorKind::NotFound)
             {

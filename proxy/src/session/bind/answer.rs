@@ -33,7 +33,7 @@ impl Answer {
 /// What is known about the account at the server that has answered a bind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Account {
-    /// Nothing suggests that the server lacks it.
+    /// Nothing suggests that the server lacks the account.
     Assumed,
     /// The server may be incomplete, but it has this account.
     Shown,

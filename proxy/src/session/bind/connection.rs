@@ -41,8 +41,8 @@ impl BindExchange<'_> {
         self.session.link.own().ok_or_else(|| CheckoutError::Unavailable.into())
     }
 
-    /// Lets the bind, and the reads of its account, go on new connections. A session keeps one with an unfinished paged
-    /// search, because the client may ask for the next page after its bind.
+    /// Lets the bind, and the reads of its account, use new connections. A session keeps a connection with an
+    /// unfinished paged search, because the client may ask for the next page after its bind.
     #[cold]
     pub(super) fn insist_on_new_connection(&mut self) {
         self.needs_new_connection = true;
@@ -89,7 +89,8 @@ impl BindExchange<'_> {
         // The server may have just closed the connection. Check before the write, because a bind is never sent twice.
         let gone = match attached.liveness() {
             Liveness::Quiet => false,
-            // Late answers to an abandoned operation do not end an exchange.
+            // Readable data may be a late answer to an abandoned operation, which must not interrupt a multi-step
+            // login.
             Liveness::Readable => !continues,
             Liveness::Closed => true,
         };
@@ -101,8 +102,8 @@ impl BindExchange<'_> {
         } else if !is_fit {
             // The bind needs another connection. This one may be shared, or may still deliver late answers to abandoned
             // operations, one of which could pass for the answer to the bind. It may have carried a bind of version 2,
-            // after which 389 DS refuses the controls of the next. Or the failures of this name are counted at another
-            // server.
+            // after which 389 DS rejects the controls of the next bind. Or the failures of this name are counted at
+            // another server.
             self.session.link.log_out_and_detach(&self.session.worker.pool, &self.session.operations);
         }
         Ok(())

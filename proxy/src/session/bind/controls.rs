@@ -13,8 +13,8 @@ const INFORMATIVE_CONTROLS: [&[u8]; 4] =
 /// Returns the password joined with the controls that may decide the bind's answer, or `None` if there are none. The
 /// cache hashes that in place of the password, so a refusal is repeated only to binds with the same controls.
 ///
-/// One application may send Alice's right password with a control that demands a second factor, and be refused. If the
-/// password alone were remembered as wrong, her logins in all other applications would fail too.
+/// One application may send Alice's correct password with a control that demands a second factor, and be rejected. If
+/// the password alone were cached as known-bad, her logins in all other applications would fail too.
 pub(super) fn password_with_controls(password: &[u8], controls: Controls<'_>) -> Option<Zeroizing<Vec<u8>>> {
     let mut deciding = controls.iter().filter(may_decide).peekable();
     deciding.peek()?;

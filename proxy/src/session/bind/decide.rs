@@ -28,11 +28,11 @@ use crate::upstream::health::address::Observation;
 use crate::upstream::reader::obstacle_in;
 use crate::upstream::select::affinity::NameHash;
 
-/// If nobody holds an account's lock, even another member grants it within this time. A bind keeps its connection for
-/// so long, so that it need not read the account again.
+/// If an account's lock is free, it is granted within this time, even by another member. A bind keeps its connection
+/// for this long, so that it need not read the account again.
 const FREE_LOCK_TIMEOUT: Duration = Duration::from_millis(10);
 
-/// A bind on its way through the flow, with all that it holds meanwhile.
+/// The state of one bind while it runs through the decision flow, including the resources that it holds.
 pub(super) struct FlowDriver<'e, 'a> {
     exchange: &'e mut BindExchange<'a>,
     attempt: Attempt,
@@ -104,7 +104,8 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                 }
                 Step::PassAnswer(outcome) => {
                     self.settle(&simple, &outcome);
-                    // Clients repeat a bind that gets no answer, which is safe only if the cache stops the repetition.
+                    // Clients retry a bind that gets no answer, which is safe only if the cache keeps the retry from
+                    // the directory.
                     let is_cached =
                         outcome.would_be_refused.is_none() && outcome.answer.is_some_and(|(_, class)| class.is_wrong());
                     return match self.answer.take() {
@@ -154,7 +155,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         StepResult::Read(read.map_err(|error| self.unanswered = Some(error)).ok())
     }
 
-    /// Gives the client its refusal before the account is read again, if the service account's login for that read
+    /// Sends the rejection to the client before the account is read again, if the service account's login for that read
     /// is slow. Only the next attempt for the account has to wait for the read.
     ///
     /// That attempt cannot wait if the name's account is not known yet. A client that tries another of the account's
@@ -169,7 +170,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         {
             let client = &mut self.exchange.session.client;
             client.queue().extend_from_slice(&std::mem::take(&mut answer.message));
-            // What the socket does not take now is sent after the read.
+            // Bytes that the socket does not accept now are sent after the read.
             let _ = poll_fn(|cx| Poll::Ready(client.poll_flush(cx))).await;
         }
     }
@@ -186,7 +187,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         self.answer.insert((answer, self.attempt.step_began)).0.take_outcome()
     }
 
-    /// Lets the next binds of the account go on, and reports what the directory's answer has shown.
+    /// Releases the account's waiting binds, and reports the outcome of the directory's answer.
     fn settle(&mut self, simple: &SimpleBind<'_>, outcome: &BindOutcome) {
         self.lock = None;
         if let (Some((code::SUCCESS, _)), Some((_, sent_at))) = (outcome.answer, &self.answer) {
@@ -240,8 +241,9 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
     fn report_suspicious_refusal(&mut self) {
         let Some((Answer { refused_at: Some((target, address)), account, .. }, _)) = &self.answer else { return };
         if let Some(failure) = self.provisional.take() {
-            // Such a server belongs to this directory, and has counted the failure. If each member withdrew it when it
-            // removes the server, an old password would fail again at the members that reload later.
+            // Such a server belongs to this directory and has counted the failure. If each member withdrew the cached
+            // failure when it removes the server, an old password would fail again through the members that reload
+            // later.
             let has_counted = failure.shows_entry()
                 && self.exchange.session.worker.with_settings(|settings| {
                     settings.targets.reader.as_ref().is_some_and(|reader| reader.is_accepted_at(&target.name))
@@ -259,7 +261,8 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         let is_hidden = self.attempt.flow.hides_correct_password() || self.is_barred;
         if !is_hidden && cache.shards().was_right(self.attempt.flow.credential()) {
             worker.pool.routing.report_good_password_refused(target, address, request, cache.distrusts(&target.name));
-            // Behind a load balancer, this connection may lead to an empty machine that no new one would reach.
+            // Behind a load balancer, this connection may lead to an empty replica that a new connection would not
+            // reach.
             if let Some(mut attached) = self.exchange.session.link.traffic() {
                 attached.taint();
             }
@@ -292,7 +295,8 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         }
         let failed = match reason {
             _ if flow.was_held_back() => Failed::HeldBack(password),
-            // The bind that it has waited for is counted with its password, and the directory may not have found that wrong.
+            // The identical bind that this one waited for has already counted the password, and the directory may not
+            // have found the password incorrect.
             RefusalReason::Coalesced => Failed::Here(PasswordCounter::NONE),
             _ => Failed::Here(password),
         };

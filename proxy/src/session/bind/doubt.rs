@@ -29,8 +29,8 @@ impl BindExchange<'_> {
         if is_shown || is_logged_in {
             return Ok(Answer { account: Account::Shown, ..answer });
         }
-        // A writer's next bind goes to the healthy standby, whose answer is cached. Caching this one would keep a
-        // correct password from that standby.
+        // The next bind of a client that writes goes to the healthy standby, whose answer is cached. Caching this
+        // rejection would keep a correct password from reaching that standby.
         let rejection = answer.verdict.take().filter(|it| it.code() == code::INVALID_CREDENTIALS);
         match rejection.filter(|_| canary != Some(Canary::Writer)) {
             Some(rejection) => {

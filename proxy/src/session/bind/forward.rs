@@ -93,7 +93,7 @@ impl BindExchange<'_> {
         let timeout = worker.with_settings(|settings| settings.request_timeout);
         let answers_before = self.session.link.attached().map_or(0, |it| it.target().state.answer_count());
         let Err(error) = self.session.link.send_first_bind(timeout).await else { return Ok(()) };
-        // Without the report, a server that stalls every bind would keep its clients.
+        // Unless the failure is reported, clients would stay at a server that stalls every bind.
         if let Some(attached) = self.session.link.own() {
             let outcome =
                 ForwardedBind { bind: self.request, result: Err(&error), answers_before, adds_password_policy: false };

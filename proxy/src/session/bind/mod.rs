@@ -44,14 +44,14 @@ pub(super) struct BindExchange<'a> {
     /// Set if the bind must go to the one server that counts the failures of its account. Each domain controller has
     /// its own `badPwdCount`, so the count would be read too low if the attempts were spread over several.
     pinned_account: Option<NameHash>,
-    /// Set for the second try of a good password. One address may stand for several machines, as a Service of Kubernetes
-    /// does, and pooled connections may still lead to the empty one that has refused the first try.
+    /// Set for the retry of a known-good password. One address may stand for several machines, as a Kubernetes Service
+    /// does, and pooled connections may still lead to the empty replica that rejected the first attempt.
     needs_new_connection: bool,
     /// The server at which the last read has found the account.
     account_found_at: Option<Arc<str>>,
     /// What the last read has shown about the account's failures.
     last_read: Option<BeforeRejection>,
-    /// What the last read has found hidden in the account's entry.
+    /// Why the last read found the account unprotected, such as attributes that are hidden in its entry.
     gap: Option<UnprotectedReason>,
     /// Set if the bind gets no response, so that the client must be disconnected.
     unanswered: Option<Unanswered>,
@@ -92,7 +92,7 @@ impl<'a> BindExchange<'a> {
         BindReport::new(self.session)
     }
 
-    /// Sends the bind, and gives the session the login that follows from the answer.
+    /// Sends the bind, and updates the session's login according to the answer.
     async fn ask_directory(&mut self) -> Result<Answer, Unanswered> {
         self.session.note_bind_for_searches();
         let answer = self.send().await?;
@@ -106,7 +106,7 @@ impl<'a> BindExchange<'a> {
     async fn pass_answer(&mut self, answer: Answer) {
         let has_logged_in = matches!(self.session.link.login(), Login::Bound(_));
         let membership = has_logged_in.then(|| self.session.worker.groups.admit(self.request, answer.serial)).flatten();
-        // It can fail only after a SASL or NTLM bind.
+        // This call can fail only after a SASL or NTLM bind.
         let _ = self.session.link.keep_or_detach(&self.session.worker, &self.session.operations, membership).await;
         self.session.client.queue().extend_from_slice(&answer.message);
     }

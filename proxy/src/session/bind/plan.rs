@@ -18,7 +18,7 @@ use crate::session::link::Layer;
 pub enum BindPlan {
     /// The same wrong password for this name was rejected before.
     Answer { verdict: Arc<Verdict>, name: NameKey, password: PasswordCounter },
-    /// The limit on guessing has stopped the source.
+    /// The source is blocked because the account has reached the guess limit.
     Stopped(Arc<Verdict>),
     /// Perform the steps of the decision, beginning with this one.
     Decide(Attempt, Box<Step<Ticket>>),
@@ -78,7 +78,7 @@ impl BindPlan {
             name,
             secret,
         );
-        // The logins of the status page have no position, and stay protected.
+        // Logins to the status page have no listener position, so the bypass does not apply to them.
         let is_bypassed = shared.bypass.is_active(now) && session.listener.position.is_some();
         let protection = session.worker.with_settings(|settings| Protection {
             reread_after: settings.check_accounts_after,

@@ -30,12 +30,12 @@ const OPTIONAL_READ_TIMEOUT: Duration = Duration::from_millis(500);
 impl BindExchange<'_> {
     /// Reads the account that the bind names.
     ///
-    /// Afterwards the connection is bound as the proxy's reader account, until the bind is sent or the session becomes
+    /// Afterwards the connection is bound as the proxy's service account, until the bind is sent or the session becomes
     /// anonymous.
     ///
-    /// A failed read does not mark the server as unreadable; only the reader's own policy discovery does. The client
-    /// chooses the entry, so it could otherwise switch off the protection of all accounts by naming one that cannot be
-    /// read.
+    /// A failed read does not mark the server as unreadable; only the policy discovery of the account reader does. The
+    /// client chooses the entry, so it could otherwise disable the protection of all accounts by naming one that cannot
+    /// be read.
     ///
     /// `refused_at` is the address that has refused the bind, if it was sent already. The read must go there too,
     /// because another server may not show that failure.
@@ -89,7 +89,7 @@ impl BindExchange<'_> {
         }
     }
 
-    /// Keeps what a read says about the protection of the account, and compares it with the read before a rejection.
+    /// Records what a read shows about the account's protection, and compares it with the read made before a rejection.
     fn note_read(
         &mut self,
         reader: &Reader,
@@ -107,7 +107,7 @@ impl BindExchange<'_> {
         }
     }
 
-    /// Tells the reader what a failure has shown about the clock of the server that has just answered.
+    /// Gives the account reader a clock sample, taken from a failed bind, for the server that has just answered.
     pub(super) fn measure_clock(&self, sample: ClockSample) {
         let reader = self.session.worker.with_settings(|settings| settings.targets.reader.clone());
         if let Some((reader, attached)) = reader.zip(self.session.link.attached()) {
@@ -115,9 +115,9 @@ impl BindExchange<'_> {
         }
     }
 
-    /// Gives the session's connection back if the pool has one that is already bound as the reader account. The
-    /// session's own still has the client's last login, so a read on it would first need another round trip for the
-    /// reader's bind.
+    /// Returns the session's connection to the pool if the pool has one that is already bound as the service account.
+    /// The session's connection still has the client's last login, so a read on it would first need another round trip
+    /// to bind as the service account.
     fn leave_slower_connection(&mut self) {
         if matches!(self.session.link.attached(), Some(Attachment::Own(own, _)) if self.session.worker.pool.reads_faster_than(own))
         {
@@ -165,8 +165,8 @@ impl BindExchange<'_> {
                 return Ok((standby.name.clone(), read_elsewhere(&standby).await));
             }
         }
-        // After a refusal, stay on the connection that carried the bind. That very refusal may have made the server
-        // sick, and `attach` would then choose another one, which cannot say why the bind was refused.
+        // After a rejection, stay on the connection that carried the bind. That rejection may have marked the server as
+        // degraded, and `attach` would then choose another server, which cannot say why the bind was rejected.
         let has_refusing_connection = refused_at.is_some()
             && matches!(self.session.link.attached(), Some(Attachment::Own(own, _)) if own.is_clean());
         if !has_refusing_connection {
@@ -174,16 +174,17 @@ impl BindExchange<'_> {
         }
         let mut attached = self.session.link.own().ok_or(CheckoutError::Unavailable)?;
         let server = attached.target().name.clone();
-        // If a reload has removed the server since the bind was sent, the reader may have the password for the new servers.
-        // It would fail here, and would then not be tried there.
+        // If a reload has removed the server since the bind was sent, the service account's password may now be the one
+        // for the new servers. That password would fail at the removed server, and would then not be tried at the new
+        // ones.
         let is_removed =
             refused_at.is_some() && worker.with_settings(|settings| settings.targets.has_removed(attached.target()));
         if is_removed || is_other(&attached) {
             return Ok((server, Ok(Err(ReadError::OtherServer))));
         }
         if is_dedicated {
-            // Read on another connection. A gateway for a second factor treats the first bind of a connection
-            // differently, so the reader account must not bind on the client's.
+            // Read on another connection. An MFA gateway treats the first bind of a connection differently, so the
+            // service account must not bind on the client's connection.
             return Ok((server, read_elsewhere(attached.target()).await));
         }
         if refused_at.is_none() {

@@ -1,4 +1,4 @@
-//! Tells the metrics, the log and the reports about devices what has become of a bind.
+//! Reports the outcome of a bind to the metrics, the log, and the device reports.
 
 use bindproxy_core::decision::judge::{Stop, StoppedSources};
 use bindproxy_core::decision::step::{BindOutcome, RefusalReason};
@@ -18,7 +18,7 @@ use crate::refusal::{Denial, Refusal, Unanswered};
 use crate::session::Session;
 use crate::upstream::reader::{is_about_account, obstacle_in};
 
-/// How Active Directory and FreeIPA say that an account is locked.
+/// The diagnostic messages with which Active Directory and FreeIPA report a locked account.
 const LOCKED_DIAGNOSTICS: [&[u8]; 3] = [b"data 775", b"Too many failed logins", b"Entry permanently locked"];
 
 #[derive(Clone, Copy)]
@@ -94,7 +94,7 @@ impl<'a> BindReport<'a> {
         self.failed(key, name, failed, now);
     }
 
-    /// Counts a bind of a stopped source. Its password may be the right one, so it is no failure of a device.
+    /// Counts a bind from a blocked source. Its password may be correct, so it does not count as a device's failure.
     pub(in crate::session) fn stopped(self, name: &[u8]) {
         let (decision, reason) = described(RefusalReason::Stopped);
         self.rejected(name, decision, BindResult::InvalidCredentials, reason);
@@ -160,7 +160,7 @@ impl<'a> BindReport<'a> {
         }
     }
 
-    /// Reports what the decision has made of the directory's answer.
+    /// Reports the outcome that the decision derived from the directory's answer.
     pub(super) fn settled(self, bind: &Bind, credential: &Credential, outcome: &BindOutcome) {
         if let Some(reason) = outcome.unprotected {
             self.unprotected(bind, reason);
@@ -177,7 +177,8 @@ impl<'a> BindReport<'a> {
         let is_wrong = class.is_wrong() || outcome.has_helped_to_lock;
         let failed = match outcome.would_be_refused {
             Some(true) if !class.is_right() => Failed::InShadow { passwords, avoidable: true },
-            // A locked or disabled account refuses Alice's right password too, and that does not make it an old one.
+            // A locked or disabled account rejects the correct password too, so the rejection does not show that the
+            // password is old.
             in_shadow if !is_wrong => Failed::Barred { passwords, is_in_shadow: in_shadow.is_some() },
             Some(avoidable) => Failed::InShadow { passwords, avoidable },
             None => Failed::Forwarded(passwords),
@@ -191,7 +192,7 @@ impl<'a> BindReport<'a> {
         }
     }
 
-    /// Logs a password that the decision has kept from the directory.
+    /// Logs a bind that the decision rejected without forwarding it.
     pub(super) fn refused(self, bind: &Bind, reason: RefusalReason) {
         if let Some(denial) = Denial::of_bind(reason) {
             denial.log(self.session.client_for_refusal(), || self.logged_name(bind.name()));

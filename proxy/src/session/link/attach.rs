@@ -1,4 +1,4 @@
-//! Gets a session the connection for a request other than a bind.
+//! Attaches a connection to a session for a request other than a bind.
 
 use super::UpstreamLink;
 use super::login::Login;
@@ -13,7 +13,7 @@ use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::server::session_slots::HeldByClients;
 use crate::worker::Worker;
 
-/// Why a request has no connection. The login is unchanged.
+/// Why no connection could be attached for a request. The login is unchanged.
 pub enum AttachError {
     Checkout(CheckoutError),
     /// See [`Login::Unattached`].
@@ -54,7 +54,7 @@ impl UpstreamLink {
     /// Returns whether an anonymous session sends this request of class [`Class::Shared`] on a shared connection.
     ///
     /// If two clients list the whole directory on one connection, both get their entries at the pace of the slower
-    /// reader. So a search that may have a large answer is shared only while connections are short.
+    /// client. So a search that may have a large answer is shared only while connections are scarce.
     fn shares_anonymously(&self, worker: &Worker, request: &[u8], peek: &Peek) -> bool {
         !self.has_written
             && is_harmless(request, peek)
@@ -112,8 +112,8 @@ impl UpstreamLink {
             Class::Shared if self.shares_anonymously(worker, request, peek) => {
                 return worker.groups.attach_anonymous(last).await;
             }
-            // Only one client at a time can page on a shared connection. Anybody could take that place without an
-            // account and keep the others waiting, so an anonymous client pages on a connection of its own.
+            // Only one client at a time can page on a shared connection. An attacker without an account could occupy
+            // that slot and keep other clients waiting, so an anonymous client pages on a connection of its own.
             Class::Paged => worker.shared.metrics.sharing.own_connection(OwnReason::Paging),
             Class::Shared | Class::Own(_) => {}
         }

@@ -1,7 +1,7 @@
-//! Gets a session the connection for a bind, and gives it the login that follows from the directory's answer.
+//! Attaches a connection to a session for a bind, and updates the session's login according to the directory's answer.
 //!
-//! Between the two, the connection may have any identity. That is safe because a session forwards nothing else during a
-//! bind, and a bind that gets no answer ends in [`UpstreamLink::become_anonymous`].
+//! Between these two steps, the connection may have any identity. That is safe because a session forwards nothing else
+//! during a bind, and a bind that gets no answer ends in [`UpstreamLink::become_anonymous`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,9 +32,9 @@ impl UpstreamLink {
         Ok(())
     }
 
-    /// Takes a connection to another address than `avoided`, at which this login has failed before. If it succeeds
-    /// there, the first server was at fault. Does nothing if there is no other, or if the session already has its
-    /// dedicated connection.
+    /// Attaches a connection to an address other than `avoided`, where this login has failed before. If the login
+    /// succeeds there, the first server was at fault. Does nothing if there is no other address, or if the session
+    /// already has its dedicated connection.
     pub async fn attach_avoiding(&mut self, pool: &Pool, avoided: &Arc<Address>, need: Need) {
         match &mut self.dedicated {
             None => self.attached = pool.checkout_avoiding(avoided, need).await.map(|own| Attachment::Own(own, None)),
@@ -47,7 +47,8 @@ impl UpstreamLink {
         }
     }
 
-    /// Attaches a connection to a primary that looks empty, if this bind was chosen to test it. Returns why it was.
+    /// Attaches a connection to a primary that looks empty, if this bind was chosen to test it. Returns why the bind
+    /// was chosen.
     ///
     /// A primary whose access rules hide its entries from the health check looks like an empty replica. It is skipped,
     /// so no login could ever show that it has the data. The test is risked only with a client that needs to write, and
@@ -87,7 +88,8 @@ impl UpstreamLink {
             && matches!(&self.attached, Some(Attachment::Own(own, _)) if !own.has_carried_bind())
     }
 
-    /// Sends an anonymous bind in place of the client's first. It serves its purpose even if the directory rejects it.
+    /// Sends an anonymous bind as the connection's first bind, in place of the client's first one. This works even if
+    /// the directory rejects it.
     ///
     /// # Errors
     /// The connection cannot be used any more.
@@ -98,13 +100,14 @@ impl UpstreamLink {
         Ok(())
     }
 
-    /// Takes the directory's answer to a simple bind. `verdict` is `None` if it is unreadable.
+    /// Updates the login from the directory's answer to a simple bind. `verdict` is `None` if the answer cannot be
+    /// parsed.
     #[inline]
     pub fn conclude_simple_bind(&mut self, bind: &Bind, verdict: Option<&Verdict>) {
         self.login = Login::after_simple(bind, verdict);
     }
 
-    /// Takes the directory's answer to one step of a SASL or NTLM login.
+    /// Updates the login from the directory's answer to one step of a SASL or NTLM login.
     pub fn conclude_opaque_bind(&mut self, bind: &Bind, result: Option<u32>, layer: Layer) {
         self.login = Login::after_opaque(bind, result, layer);
     }

@@ -20,10 +20,10 @@ pub(super) struct Dedicated {
 enum ConnectionState {
     #[default]
     NotOpened,
-    /// The session has attached it. If the session has no attachment, it is lost.
+    /// The session has attached the connection. If the session has no attachment, the connection is lost.
     Attached,
-    /// The session has detached it, and keeps it for its next request. It may still have a login that the client no
-    /// longer has.
+    /// The session has detached the connection, and keeps it for its next request. The connection may still have a
+    /// login that the client no longer has.
     Parked(Box<ExclusiveConnection>),
 }
 

@@ -24,7 +24,7 @@ use crate::upstream::routing::Routing;
 /// Sends requests and receives answers. The methods are those of [`Attachment`].
 pub struct Traffic<'a>(&'a mut Attachment);
 
-/// Does what needs a connection that no other session uses.
+/// Offers the operations that need a connection which no other session uses.
 pub struct OwnConnection<'a>(&'a mut ExclusiveConnection);
 
 impl UpstreamLink {

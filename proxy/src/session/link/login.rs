@@ -1,4 +1,4 @@
-//! The login of a session, and how the answer to a bind changes it. Pure.
+//! The login of a session, and how the answer to a bind changes it. Does no I/O.
 
 use bindproxy_core::store::Verdict;
 
@@ -80,7 +80,7 @@ impl Login {
         }
     }
 
-    /// Returns whether the client is not logged in. Less memory is spent on such a client.
+    /// Returns whether the client is not logged in. Such a client gets a lower memory limit.
     #[inline]
     pub fn is_unauthenticated(&self) -> bool {
         matches!(self, Self::Anonymous | Self::SaslUnderWay)

@@ -25,7 +25,7 @@ use self::paging::Paging;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::server::TargetState;
 
-/// Who a client is at the directory, on which connection, and what ties it to that connection.
+/// A client's identity at the directory, its upstream connection, and the state that ties it to that connection.
 pub struct UpstreamLink {
     login: Login,
     /// The upstream connection that the session uses now: one of its own, or those that it shares with other sessions.
@@ -37,7 +37,7 @@ pub struct UpstreamLink {
     paging: Paging,
     /// True from the checkout of a connection until its first request is sent.
     is_just_attached: bool,
-    /// True if the connection was checked out to test a standby.
+    /// True if the connection was checked out to test a standby server.
     is_testing_standby: bool,
     /// True once the client has paged, read slowly or needed a connection of its own. It would hold others up on a
     /// shared connection, so when connections run short, other sessions are asked to share first.
@@ -45,7 +45,7 @@ pub struct UpstreamLink {
     /// True once the client has sent a write. An anonymous session then stays off shared connections: they may lead to
     /// a replica that does not have the write yet.
     has_written: bool,
-    /// True once the client has had the answer to a bind, from the directory or from the proxy.
+    /// True once the client has received the answer to a bind, from the directory or from the proxy.
     client_has_bound: Cell<bool>,
 }
 
@@ -82,8 +82,8 @@ impl UpstreamLink {
         matches!(self.attached, Some(Attachment::Own(..)))
     }
 
-    /// Returns true if the pool has chosen the connection for the next request. If the session asked for a better one,
-    /// it could get the same again, for ever.
+    /// Returns true if the pool has just chosen this connection for the next request. If the session asked for a better
+    /// one, it could get the same connection again, in an endless loop.
     #[inline]
     pub fn is_just_attached(&self) -> bool {
         self.is_just_attached

@@ -11,7 +11,7 @@ use crate::upstream::server::route::Progress;
 
 /// Beyond this number of open searches, the oldest is forgotten. Active Directory remembers ten.
 const MAX_COOKIES: usize = 64;
-/// A longer request is not kept, so its search cannot be ended for the client.
+/// A longer request is not stored, so the proxy cannot end its search on the client's behalf.
 const MAX_KEPT_REQUEST_BYTES: usize = 16 * 1024;
 
 /// Boxed, because most sessions never page.
@@ -26,7 +26,7 @@ struct Searches {
     has_lost_track: bool,
 }
 
-/// A page that is on its way.
+/// A page that has been requested and not yet answered.
 #[derive(Debug)]
 struct Page {
     peek: Peek,
@@ -40,7 +40,7 @@ struct Search {
     progress: Progress,
     /// The hash of the cookie that the client may use, or `None` if the proxy could not read it.
     cookie: Option<u64>,
-    /// The request that ends this search at the directory. It is sent if the client loses its place on a shared
+    /// The request that ends this search at the directory. It is sent if the client loses its paging slot on a shared
     /// connection.
     ending: Option<Vec<u8>>,
 }

@@ -1,4 +1,4 @@
-//! Gives a session's connection up.
+//! Releases a session's connection.
 //!
 //! To *detach* a connection is to return it for reuse. To *drop* one is to close it. A connection that may be broken
 //! must be dropped: the next client's bind would be lost on it, and a bind is never sent twice.
@@ -11,7 +11,7 @@ use crate::upstream::connection::ServerState;
 use crate::upstream::pool::Pool;
 
 impl UpstreamLink {
-    /// Gives the upstream connection back. The pool closes it if the next session could notice traces of this one.
+    /// Gives the upstream connection back. The pool closes it if the next session could see state left by this one.
     pub fn detach(&mut self, pool: &Pool, operations: &Operations) {
         self.declare_server_state(operations);
         let Some(mut attached) = self.attached.take() else { return };
@@ -26,7 +26,7 @@ impl UpstreamLink {
         }
     }
 
-    /// Gives up the connection of an idle session, which keeps its identity.
+    /// Releases the connection of an idle session. The session keeps its identity.
     pub fn detach_or_share(&mut self, pool: &Pool, operations: &Operations) {
         if self.login == Login::Anonymous {
             self.detach(pool, operations);

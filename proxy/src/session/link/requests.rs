@@ -1,4 +1,4 @@
-//! Follows the requests that limit which connections a session may use: paged searches, writes, and those that need a
+//! Tracks the requests that limit which connections a session may use: paged searches, writes, and those that need a
 //! connection of their own.
 
 use bindproxy_core::time::ProcessTick;
@@ -60,7 +60,7 @@ impl UpstreamLink {
         }
     }
 
-    /// Lets the next client page, if this one has finished.
+    /// Frees the paging slot of the shared connection for the next client, if this client has finished paging.
     #[inline]
     pub fn free_paging_place(&self) {
         if let Some(Attachment::Shared(channel)) = &self.attached

@@ -1,4 +1,4 @@
-//! Moves an anonymous session to the standby that its search is to test.
+//! Moves an anonymous session to a standby, so that the session's search tests that standby.
 
 use super::UpstreamLink;
 use crate::codec::frame::Peek;

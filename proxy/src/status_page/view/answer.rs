@@ -1,4 +1,4 @@
-//! The answer about one person: why they cannot log in, which device it is, and what to do now.
+//! The section about one user: why they cannot log in, which device is the cause, and what to do now.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::status_page::cookie::Role;
 use crate::status_page::visitor::Visitor;
 use crate::status_page::words;
 
-/// How good or bad a finding is, for the colour and the picture beside it.
+/// The severity of a finding, which selects the color and the icon beside it.
 #[derive(Clone, Copy)]
 enum Mark {
     Good,
@@ -72,7 +72,7 @@ pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration
     let mark = Mark::of(explanation);
     let has_remedy =
         !explanation.entries.is_empty() || explanation.finding == Finding::HeldBack || explanation.stop.is_some();
-    // What was typed may be a part of the name, which is not enough to forget anything.
+    // The search text may be only a part of the name, which is not enough to clear cached failures.
     let exact_name = explanation.bind_names.first().unwrap_or(&explanation.name);
     let (sources, others) = explanation.sources();
     html! {
@@ -126,7 +126,7 @@ fn who(person: &Person) -> Markup {
     }
 }
 
-/// Tells what the directories say about the account, as far as it helps to understand the sentence above.
+/// Renders what the directories report about the account, as far as it explains the summary sentence above.
 fn account(explanation: &Explanation, now: Duration) -> Markup {
     let accounts = || explanation.directories.iter().filter_map(|directory| directory.account.as_ref());
     let is_stopped = explanation

@@ -1,4 +1,4 @@
-//! The question before failures are cleared, and the result.
+//! The confirmation page for clearing cached failures, and the result.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub(in crate::status_page) fn question(name: &str, who: &str, form: u64, visitor
             }
             p { "If an application was blocked after too many guesses, the block ends, and the attacker can resume \
                  guessing." }
-            // The address has the name too, so that a visitor whose session has ended returns here after the sign-in.
+            // The URL has the name too, so that a visitor whose session has ended returns here after the sign-in.
             form.foot method="post" action=(query("/status/forget", name)) {
                 (token(visitor))
                 input type="hidden" name="form" value=(form);
@@ -39,7 +39,7 @@ pub(in crate::status_page) fn question(name: &str, who: &str, form: u64, visitor
     }
 }
 
-/// Returns the beginning of the title, and the card above the fresh answer.
+/// Returns the beginning of the title, and the card shown above the updated section about the user.
 pub(super) fn result(Receipt { at, outcome }: &Receipt, who: &str, now: Duration) -> (&'static str, Markup) {
     let title = match outcome {
         Outcome::Cleared { .. } => "Cleared",

@@ -10,7 +10,7 @@ use super::forms::{query, with_login};
 use crate::admin::answers::MAX_LOOKUPS_PER_REQUEST;
 use crate::status_page::words::{age, ago, counted, length, number, shortened};
 
-/// The most places in one person's row.
+/// The maximum number of places shown in one user's row.
 const MAX_PLACES_PER_ROW: usize = 3;
 
 /// Returns the name of the place that the binds come from, or else their addresses.
@@ -25,7 +25,7 @@ fn addresses(origin: &Origin<'_>) -> String {
     }
 }
 
-/// Describes how the device tries: again and again with an old password, or with many different ones.
+/// Describes the device's pattern of attempts: one old password repeatedly, or many different passwords.
 fn habit(origin: &Origin<'_>) -> Option<String> {
     let device = origin.total();
     if origin.guesses() {
@@ -164,7 +164,7 @@ fn row(account: &Origin<'_>) -> Markup {
     }
 }
 
-/// Says that an answer is incomplete.
+/// Renders a note that the result is incomplete because these members are missing from it.
 pub(super) fn missing(members: &[String]) -> Markup {
     html! {
         @if !members.is_empty() {

@@ -5,7 +5,7 @@ use maud::{DOCTYPE, Markup, html};
 
 use crate::status_page::words::{self, shortened};
 
-/// The form at the top of each page. It has the focus where nothing was asked yet.
+/// The search form at the top of each page. It has the focus if no name was entered yet.
 pub(in crate::status_page) fn search(name: Option<&str>) -> Markup {
     const LABEL: &str = "Who cannot log in? Login, name, or email";
     html! {
@@ -31,7 +31,7 @@ pub(in crate::status_page) fn choice(name: &str, people: &People) -> Markup {
     }
 }
 
-/// Says that nobody has a name, and lists those who may be meant.
+/// Says that no user has the name, and lists users with similar names.
 pub(super) fn similar(title: &str, people: &[Person]) -> Markup {
     html! {
         section.card id="answer" aria-labelledby="a" { h1 id="a" { (title) } p { "Did you mean someone else?" } (list(people)) }
@@ -51,7 +51,7 @@ fn list(people: &[Person]) -> Markup {
     }
 }
 
-/// Links to the answer about a person, and adds the login unless the link shows it.
+/// Links to the page about a user, and adds the login name unless the link text shows it.
 pub(super) fn with_login(person: &Person) -> Markup {
     html! { (link_to(person)) @if let Some(login) = person.other_login() { small { (shortened(login)) } } }
 }
@@ -87,14 +87,14 @@ pub(in crate::status_page) fn sign_in(next: &str, name: &str, form_token: &str, 
     }
 }
 
-/// A page that only says something.
+/// A page that shows only a message.
 pub(in crate::status_page) fn message(title: &str, text: &str) -> Markup {
     html! {
         section.card.narrow id="answer" aria-labelledby="a" { h1 id="a" { (title) } p { (text) } }
     }
 }
 
-/// Leads the browser to `path` at once.
+/// Redirects the browser to `path` immediately.
 pub(in crate::status_page) fn go_on(path: &str) -> Markup {
     html! {
         (DOCTYPE)

@@ -9,7 +9,7 @@ use crate::status_page::visitor::Visitor;
 
 const STYLE: &str = include_str!("../style.css");
 
-/// Returns the policy under which a browser shows the pages: this style sheet, and nothing from anywhere else.
+/// Returns the Content Security Policy of the pages: it allows this style sheet, and nothing from anywhere else.
 pub(in crate::status_page) fn content_security_policy() -> String {
     let hash = STANDARD.encode(aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, STYLE.as_bytes()));
     format!(

@@ -1,4 +1,4 @@
-//! Does login work for everybody, and can an old password lock its owner?
+//! Shows whether logins work for all users, and whether an old password can lock an account.
 
 use std::time::Duration;
 

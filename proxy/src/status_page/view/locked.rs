@@ -1,4 +1,4 @@
-//! The people whose accounts the directory has locked, or the proxies have stopped.
+//! The users whose accounts the directory has locked, or for whom the proxies have blocked a source.
 
 use bindproxy_help_desk::api::{LockedAccount, LockedAccounts, StoppedAccount};
 use bindproxy_help_desk::words::locks_may_be_missing;
@@ -8,7 +8,7 @@ use super::devices::place;
 use super::forms::with_login;
 use crate::status_page::words;
 
-/// The most sources in a row. The answer about the person has all of them.
+/// The maximum number of sources in a table row. The page about the user shows all of them.
 const MAX_SOURCES_PER_ROW: usize = 3;
 
 pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Markup {

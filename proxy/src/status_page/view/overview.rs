@@ -1,4 +1,4 @@
-//! The first page: the answer about one person, and the state of everything else.
+//! The main page: the result for one user, and the overall status.
 
 use std::time::Duration;
 
@@ -11,21 +11,21 @@ use crate::status_page::receipt::Receipt;
 use crate::status_page::visitor::Visitor;
 use crate::status_page::words::shortened;
 
-/// People on this page. Another page has all of them.
+/// The maximum number of users on this page. Another page lists all of them.
 const MAX_OVERVIEW_PEOPLE: usize = 5;
 
 pub(in crate::status_page) struct Overview<'a> {
     /// The name to look up; empty on the first visit.
     pub name: &'a str,
     pub explained: Option<Result<Explanation, Unresolved>>,
-    /// Set on the page that follows a clear.
+    /// Set on the page that is shown after cached failures were cleared.
     pub receipt: Option<Receipt>,
     pub locked: LockedAccounts,
     pub offenders: Offenders,
     pub status: StatusReport,
     pub pod: PodStatus,
     pub spraying: Option<health::Spraying>,
-    /// Of the last seven days.
+    /// The report for the last seven days.
     pub report: Report,
     /// The time since 1970.
     pub now: Duration,
@@ -74,7 +74,7 @@ impl Overview<'_> {
     }
 }
 
-/// Returns the title and the contents of the answer about somebody who was not found.
+/// Returns the title and the contents of the page for a user who was not found.
 fn unknown(name: &str, unresolved: &Unresolved) -> (String, Markup) {
     let short = shortened(name);
     let (title, advice) = match unresolved {

@@ -1,4 +1,4 @@
-//! What the proxies and the directories know about a name, for those who want to know it exactly.
+//! The detailed view of what the proxies and the directories know about a name.
 
 use std::time::Duration;
 
@@ -64,7 +64,7 @@ fn directory_row(directory: &DirectoryReport, now: Duration) -> Markup {
     }
 }
 
-/// Names every field, so that a new obstacle does not show as "Open" unnoticed.
+/// Destructures every field, so that a newly added reason why an account cannot log in is not silently shown as "Open".
 fn state(account: &AccountReport) -> Markup {
     let AccountReport {
         disabled,

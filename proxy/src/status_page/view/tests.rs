@@ -194,7 +194,7 @@ fn report() -> Report {
     Report { days: 7, total: day("", prevented.iter().sum()), by_day: by_day.collect(), ..Report::default() }
 }
 
-/// Shows a page to Jonas Weber, and keeps it in a file.
+/// Renders a page for the visitor Jonas Weber, and saves it in a file.
 fn shown(file: &str, name: &str, explained: Option<Result<Explanation, Unresolved>>) -> String {
     shown_beside(person("ppopescu", "Paul Popescu"), person("rsato", "Rin Sato"), file, name, explained)
 }
@@ -256,7 +256,7 @@ fn shown_beside(
 }
 
 #[test]
-fn five_questions_and_their_answers() {
+fn the_overview_answers_the_five_help_desk_questions() {
     let alice = person("amoreau", "Alice Moreau");
     let phone = device(alice.clone(), "10.20.4.17", "Mail server", 921, 3 * DAY + 5 * 60 * MINUTE, 2 * MINUTE);
     let html = shown("alice.html", "alice", Some(Ok(explanation(alice, account(None), vec![phone]))));
@@ -282,7 +282,7 @@ fn five_questions_and_their_answers() {
 }
 
 #[test]
-fn the_details_tell_good_wrong_stale_and_new_passwords_apart() {
+fn the_details_distinguish_known_good_known_bad_stale_and_unknown_passwords() {
     for (held_back, known_good, words) in [
         (HeldBack::Unproven, true, "unknown and stale passwords are throttled"),
         (HeldBack::Repeated, false, "the last attempt is reserved for a new password"),
@@ -296,7 +296,7 @@ fn the_details_tell_good_wrong_stale_and_new_passwords_apart() {
 }
 
 #[test]
-fn a_locked_account_and_several_people() {
+fn the_page_shows_a_locked_account_and_a_choice_of_matching_users() {
     let paul = person("ppopescu", "Paul Popescu");
     let guesses =
         Offender { passwords: 5, forwarded: 5, ..device(paul.clone(), "10.20.61.8", "VPN", 0, 9 * MINUTE, 7 * MINUTE) };
@@ -320,7 +320,7 @@ fn the_unlock_command_is_shown_as_code() {
 }
 
 #[test]
-fn a_lock_from_elsewhere_is_not_blamed_on_the_sources_that_meet_it() {
+fn a_lockout_caused_elsewhere_is_not_blamed_on_sources_that_only_run_into_it() {
     let alice = person("amoreau", "Alice Moreau");
     let from = |source, place, refused| device(alice.clone(), source, place, refused, 9 * MINUTE, MINUTE);
     let phone = Offender { forwarded: 6, barred: 6, unchecked_passwords: 1, ..from("10.20.4.50", "Calendar", 0) };
@@ -341,7 +341,7 @@ fn a_lock_from_elsewhere_is_not_blamed_on_the_sources_that_meet_it() {
 }
 
 #[test]
-fn the_list_has_no_typing_errors_and_no_long_names() {
+fn the_device_list_omits_typos_and_truncates_long_names() {
     let named = |name: &str, refused| Offender {
         person: None,
         ..device(person(name, name), "10.0.0.7", "VPN", refused, 60, 1)
@@ -355,7 +355,7 @@ fn the_list_has_no_typing_errors_and_no_long_names() {
 }
 
 #[test]
-fn only_accounts_count_as_people_and_no_login_stands_twice() {
+fn only_known_accounts_count_as_people_and_no_login_name_is_shown_twice() {
     let alice = device(Person { display_name: None, ..person("alice", "") }, "10.0.0.7", "VPN", 9, 60, 1);
     let gone = Offender { person: None, ..device(person("gone", ""), "10.0.0.7", "VPN", 9, 60, 1) };
     let offenders = Offenders { offenders: vec![alice, gone], ..Offenders::default() };
@@ -364,7 +364,7 @@ fn only_accounts_count_as_people_and_no_login_stands_twice() {
 }
 
 #[test]
-fn one_lockout_at_a_proxy_that_has_just_started() {
+fn a_new_proxy_shows_one_prevented_lockout_and_the_period_that_the_count_covers() {
     let mut report = Report { counted_since: Some("2026-12-17T14:07:00Z".to_owned()), ..report() };
     report.total.lockouts_prevented = Some(1);
     let html = super::health::protection(&report, &pod(), NOW).into_string();
@@ -373,7 +373,7 @@ fn one_lockout_at_a_proxy_that_has_just_started() {
 }
 
 #[test]
-fn a_name_of_500_characters_is_cut_wherever_it_is_shown() {
+fn a_name_of_500_characters_is_truncated_wherever_it_is_shown() {
     let name = "Wolfeschlegelsteinhausen_".repeat(20);
     let long = |login: &str| person(&format!("{login}{name}"), &name);
     let devices = ["10.20.4.17", "10.20.4.18"].map(|source| device(long("a"), source, "VPN", 9, 600, 60));
@@ -384,7 +384,7 @@ fn a_name_of_500_characters_is_cut_wherever_it_is_shown() {
 }
 
 #[test]
-fn nobody_can_write_html() {
+fn untrusted_text_is_escaped_in_html() {
     const EVIL: &str = "<script>\"'&`</script>";
     let evil = || EVIL.to_owned();
     let person = Person { login: evil(), display_name: Some(evil()), mail: Some(evil()), dn: evil() };

@@ -1,4 +1,4 @@
-//! Seals tickets with keys that every member derives for itself, and that change with time.
+//! Encrypts session tickets with keys that every member derives for itself, and that change with time.
 //!
 //! ```text
 //! period | salt | encrypted session | tag
@@ -9,11 +9,11 @@ use std::time::Duration;
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use zeroize::Zeroizing;
 
-/// With the version, because the contents of a ticket are those of one version of rustls.
+/// Includes the version, because the contents of a ticket are specific to one version of rustls.
 const CONTEXT: &str = concat!("bindproxy 2026 TLS session tickets: ", env!("CARGO_PKG_VERSION"));
 
 const PERIOD_SECONDS: u32 = 6 * 3_600;
-/// A ticket opens in its own period and in the next.
+/// A ticket can be decrypted in its own key period and in the next.
 pub(super) const LIFETIME_SECONDS: u32 = 2 * PERIOD_SECONDS;
 /// How far the clock of the member that sealed a ticket may be ahead.
 const MAX_CLOCK_SKEW: Duration = Duration::from_secs(300);
@@ -27,7 +27,7 @@ pub(in crate::tls) struct TicketKeys {
 }
 
 impl TicketKeys {
-    /// Derives the keys from the hashing keys. A ticket opens only where `scope` is equal too.
+    /// Derives the keys from the hashing keys. A ticket can be decrypted only with the same `scope`.
     pub(in crate::tls) fn derive(current: &[u8; 32], previous: Option<&[u8; 32]>, scope: &[&[u8]]) -> Self {
         let derive = |key: &[u8; 32]| {
             let mut hasher = Zeroizing::new(blake3::Hasher::new_derive_key(CONTEXT));
@@ -66,7 +66,7 @@ impl TicketKeys {
     }
 }
 
-/// The keys of one process. Each is erased when the last of its tickets has ended, and cannot be derived again.
+/// The keys of one process. Each is erased when the last of its tickets has expired, and cannot be derived again.
 #[derive(Default)]
 pub(super) struct RandomKeys(Option<(u64, TicketKeys)>);
 
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ticket_opens_from_shortly_before_its_period_to_the_end_of_the_next() {
+    fn a_ticket_is_accepted_from_shortly_before_its_period_to_the_end_of_the_next() {
         let ticket = ticket(&keys(1, None));
         let open = |now| keys(1, None).open(&ticket, now);
         for now in [BEGIN - MAX_CLOCK_SKEW, BEGIN, BEGIN + 2 * PERIOD - SECOND] {
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn the_previous_key_opens_and_never_seals() {
+    fn the_previous_key_decrypts_tickets_but_never_encrypts_them() {
         let (old, rotating, new) = (keys(1, None), keys(2, Some(1)), keys(2, None));
         let opened = |sealer| [&old, &rotating, &new].map(|opener| opener.open(&ticket(sealer), BEGIN).is_some());
         assert_eq!(opened(&old), [true, true, false]);
@@ -127,13 +127,13 @@ mod tests {
     }
 
     #[test]
-    fn a_ticket_does_not_open_in_another_scope() {
+    fn a_ticket_is_rejected_in_another_scope() {
         let other = TicketKeys::derive(&[1; 32], None, &[b"a", b"bc"]);
         assert_eq!(other.open(&ticket(&keys(1, None)), BEGIN), None);
     }
 
     #[test]
-    fn a_changed_or_shortened_ticket_does_not_open() {
+    fn a_modified_or_truncated_ticket_is_rejected() {
         let keys = keys(1, None);
         let ticket = ticket(&keys);
         for at in 0..ticket.len() {
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_random_key_is_gone_after_two_periods_however_seldom_it_was_used() {
+    fn a_random_key_is_erased_after_two_periods_even_if_rarely_used() {
         let at = |periods: u32| Duration::from_secs((periods * PERIOD_SECONDS).into());
         for (visits, is_kept) in [(&[0][..], true), (&[1], true), (&[1, 2], false), (&[2], false), (&[9], false)] {
             let mut keys = RandomKeys::default();

@@ -34,7 +34,8 @@ impl Tickets {
     fn open(&self, ticket: &[u8], now: Duration) -> Option<Vec<u8>> {
         let shared = self.shared.as_ref().and_then(|keys| keys.open(ticket, now));
         let plain = shared.or_else(|| self.own.lock().at(now, random).open(ticket, now))?;
-        // Each resumption brings a new ticket and verifies nothing, so a certificate would otherwise never expire.
+        // Check the client certificate's expiry. Each resumption issues a new ticket and verifies nothing, so the
+        // certificate would otherwise never expire.
         TlsSession::read(&plain)?.is_valid_at(now).then_some(plain)
     }
 }
@@ -61,7 +62,7 @@ impl ProducesTickets for Tickets {
     }
 }
 
-/// Erases the keys whose time is over. rustls gives access to them only through a ticket.
+/// Erases the expired keys. rustls gives access to them only through a ticket.
 pub fn erase_old_ticket_keys(config: &ServerConfig) {
     config.ticketer.decrypt(&[]);
 }

@@ -1,7 +1,7 @@
 //! Reads what a ticket holds.
 //!
-//! rustls gives a ticketer only the bytes of its `ServerSessionValue`, and promises no layout. What cannot be read is
-//! not resumed, so the tests of resumption fail if an update changes it.
+//! rustls gives a ticketer only the bytes of its `ServerSessionValue`, and promises no layout. A session that cannot be
+//! parsed is not resumed, so the resumption tests fail if an update changes the layout.
 
 use std::time::Duration;
 
@@ -51,7 +51,7 @@ fn vector<'a>(rest: &mut &'a [u8], length_bytes: usize) -> Option<&'a [u8]> {
     rest.split_off(..length)
 }
 
-/// Reads a vector behind a flag. An absent one is empty.
+/// Reads an optional vector that follows a presence flag. An absent vector is returned as empty.
 fn optional<'a>(rest: &mut &'a [u8], length_bytes: usize) -> Option<&'a [u8]> {
     match number(rest, 1)? {
         0 => Some(&[]),

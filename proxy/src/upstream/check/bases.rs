@@ -1,4 +1,5 @@
-//! The part of a health check that shows whether a server can log people in: it reads the entries below which they are.
+//! The part of a health check that shows whether a server can authenticate users: it reads the base entries that
+//! contain them.
 
 use std::time::Duration;
 
@@ -16,19 +17,19 @@ pub(super) const MAX_BASES: usize = 4;
 const CONTEXT_CSN: &str = "contextCSN";
 
 pub(super) struct Inspection<'a> {
-    /// `None` if the server hides it.
+    /// The rootDSE, or `None` if the server hides it.
     pub(super) root: Option<&'a Entry>,
     pub(super) reader: Option<&'a Reader>,
     pub(super) trial: Option<TrialBind>,
     /// True if a base entry without a `contextCSN` would count against the server.
     pub(super) expects_csn: bool,
-    /// For each request.
+    /// The time limit for each request.
     pub(super) limit: Duration,
 }
 
 impl Inspection<'_> {
-    /// Returns what the server shows on a new `connection`. `kept` is one from the check before, so that the reading
-    /// account need not log in every time; afterwards it is the one to keep.
+    /// Returns what the server shows on a new `connection`. `kept` is a connection from the previous check, so that the
+    /// service account need not log in every time; afterwards it holds the connection to keep.
     pub(super) async fn view(&self, connection: UpstreamConnection, kept: &mut Option<UpstreamConnection>) -> View {
         let (mut connection, bases) = (connection, self.bases());
         let is_unsynchronized = self.root.is_some_and(|root| root.has_value("isSynchronized", "FALSE"));

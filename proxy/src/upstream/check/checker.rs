@@ -1,7 +1,7 @@
 //! Runs the periodic health checks of all upstreams.
 //!
-//! Each check opens a new connection, as a new client would. One that was kept would go on answering at a server that has
-//! reached its limit of connections, or whose certificate has expired, while every new login fails there.
+//! Each check opens a new connection, as a new client would. A reused connection would go on answering at a server that
+//! has reached its limit of connections, or whose certificate has expired, while every new login fails there.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -28,12 +28,12 @@ use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 use crate::upstream::targets::Targets;
 
-/// With health checks off, the rootDSE is still read at this interval. `requestPasswordPolicy: Auto` and
+/// With health checks disabled, the rootDSE is still read at this interval. `requestPasswordPolicy: Auto` and
 /// `tellClientAddress: Auto` depend on the controls that the server supports, and a primary that is down gets no client
 /// that could notice its return while its standby works.
 const INTERVAL_WITHOUT_CHECKS: Duration = Duration::from_secs(30);
-/// The interval at a primary that is down while its standby refuses writes. At the usual pace, those would go on failing
-/// for 10 s after its return.
+/// The check interval for a primary that is down while its standby rejects writes. At the usual interval, writes would
+/// keep failing for 10 s after the primary is back.
 const URGENT_INTERVAL: Duration = Duration::from_secs(1);
 /// Readiness waits for the first successful check, and the network of a new pod may need a moment. So if no server works
 /// at first, failed checks are repeated at [`URGENT_INTERVAL`] for this long.
@@ -72,8 +72,8 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
             || targets.policy.tell_client_address == TellClientAddress::Auto
             || dialer.routes.has_outdated();
         let interval = if policy.enabled { policy.interval_seconds.duration() } else { INTERVAL_WITHOUT_CHECKS };
-        // If one server refuses the reader account, log it in afresh everywhere. It may have been deleted from the
-        // whole directory, and a connection that logged in long ago at another server would make only the first one
+        // If one server rejects the service account, log it in again at every server. The account may have been deleted
+        // from the whole directory, and an old logged-in connection to another server would make only the first server
         // look empty.
         let may_keep = views(targets.checked()).iter().all(|(_, view)| view.reader != ReaderView::Missing);
         let is_checked = |it: &UpstreamConnection| it.idle_for(dialer.clock.now()) < 2 * interval;
@@ -99,7 +99,7 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
                 round.check_unlisted();
             }
             for target in targets.iter() {
-                // A probe has reopened the port, and the status should soon agree with it.
+                // A probe has reopened the proxy's port, so the server's health status should be updated soon.
                 let is_back = targets.are_all_down() && target.state.addresses.has_working_one();
                 let health = target.state.health();
                 if is_back || health.is_awaited_by_writers(now) || (now < startup_ends && health.has_recent_failure()) {
@@ -111,8 +111,8 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
     }
 }
 
-/// Gives the servers that have answered the health that a running proxy would find, without waiting between checks. It
-/// is for `check --connect`, which can so warn of a server that the proxy would skip.
+/// Sets the health of the servers that have answered to what a running proxy would find, without waiting between
+/// checks. This lets `check --connect` warn of a server that the proxy would skip.
 pub async fn check_all_now(dialer: &Arc<Dialer>, targets: &Arc<Targets>) {
     let policy = HealthCheck { failure_threshold: 1, ..targets.policy.health_check.clone() };
     let round = Round { dialer: dialer.clone(), targets: targets.clone(), policy, kept: Arc::default() };
@@ -124,8 +124,8 @@ pub async fn check_all_now(dialer: &Arc<Dialer>, targets: &Arc<Targets>) {
 }
 
 impl Round {
-    /// An unlisted server gets no new connections, so even with health checks disabled, only a check can show its clients
-    /// that it has frozen.
+    /// A server that DNS no longer lists gets no new connections, so even with health checks disabled, only a check can
+    /// show its clients that it has frozen.
     fn check_unlisted(&self) {
         for target in self.targets.unlisted().filter(|target| self.targets.is_checked(target)) {
             tokio::spawn(self.clone().check(target.clone()));
@@ -219,8 +219,8 @@ impl Round {
         addresses.any(|address| address.health().answered_view().is_some_and(View::shows_replication))
     }
 
-    /// Probes the connection from the last check. At a server that is far away, it stands for the idle connections of
-    /// clients: while it lives, no firewall has dropped them all, and they may be checked out without a probe.
+    /// Probes the connection from the last check. For a distant server, it represents the idle connections of clients:
+    /// while it works, no firewall has dropped them all, and they may be checked out without a probe.
     async fn has_survived(&self, kept: &mut UpstreamConnection) -> bool {
         let is_alive = kept.probe(self.limit()).await.is_ok();
         if is_alive && !kept.is_clean() {
@@ -260,9 +260,9 @@ impl Round {
     }
 }
 
-/// Judges every address anew, because one result can change them all: when the primary shows its base entry again, a
-/// replica that denies it becomes sick. `checked` is the server that was just checked, with the policy of that check. It
-/// may be a server from DNS that is not in use yet.
+/// Reevaluates every address, because one result can change them all: when the primary shows its base entry again, a
+/// replica that lacks that entry becomes degraded. `checked` is the server that was just checked, with the policy of
+/// that check. It may be a server from DNS that is not in use yet.
 ///
 /// No server is compared with one that DNS no longer lists. After a move from OpenLDAP to 389 DS, the new servers would
 /// otherwise count as incomplete for as long as the old ones have clients.
@@ -285,7 +285,7 @@ pub fn compare(targets: &Targets, checked: Option<(&Arc<Target>, &HealthCheck)>,
     }
 }
 
-/// Returns what the addresses show that answer at this moment.
+/// Returns the view of each address that currently responds.
 fn views<'a>(servers: impl Iterator<Item = &'a Arc<Target>>) -> Vec<(Arc<Address>, View)> {
     let view = |address: Arc<Address>| {
         let view = address.health().view().cloned();

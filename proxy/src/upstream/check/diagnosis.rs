@@ -81,7 +81,8 @@ fn reason_of_exchange(error: &ExchangeError) -> (UpstreamReason, String) {
     (reason, error.to_string())
 }
 
-/// A server that has answered with these settings and now pauses or restarts needs no other host, port or certificate.
+/// If a server has answered with these settings before and is now pausing or restarting, do not suggest another host,
+/// port, or certificate.
 fn of_outage(target: &Target, error: &CheckError) -> Option<String> {
     let likely = match error {
         _ if !target.has_answered() => return None,
@@ -232,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_of_dns_network_tls_and_directory_have_different_reasons() {
+    fn dns_network_tls_and_directory_faults_have_different_reasons() {
         let lookup = ResolveError::Lookup { host: "dc1".into(), cause: "no address".into() };
         assert_eq!(reason(lookup.into()), UpstreamReason::DNSFailed);
         let refused =
@@ -263,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_may_lack_a_certificate_is_told_to_get_one() {
+    fn the_diagnosis_suggests_a_certificate_if_the_server_may_lack_one() {
         let [windows, slapd] =
             [52, 2].map(|code| fault(ConnectError::StartTlsRefused { code, diagnostic: String::new() }).public_text);
         assert!(windows.contains("give the server a certificate") && !windows.contains("LDAPS"), "{windows}");
@@ -271,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lack_of_descriptors_is_not_the_directorys_fault() {
+    fn running_out_of_file_descriptors_is_not_blamed_on_the_directory() {
         let cause = io::Error::from_raw_os_error(rustix::io::Errno::MFILE.raw_os_error());
         let own = ConnectError::NoDescriptor { address: "10.0.0.1:636".into(), cause };
         assert_eq!(told(own), None);

@@ -1,5 +1,5 @@
-//! One health check: a marked read of the rootDSE, which shows whether the server works and which controls it supports.
-//! The periodic one ([`checker`]) also reads the [`bases`].
+//! One health check: a read of the rootDSE, marked to detect loops, which shows whether the server works and which
+//! controls it supports. The periodic one ([`checker`]) also reads the [`bases`].
 
 mod bases;
 pub(crate) mod checker;
@@ -44,7 +44,7 @@ pub enum CheckError {
     Exchange(#[from] ExchangeError),
     #[error("the rootDSE read was answered with result {0}")]
     Unavailable(u32),
-    /// The directory logs in the proxy by the connection itself, and clients would inherit that login.
+    /// The directory authenticates the proxy by its connection alone, and clients would inherit that identity.
     #[error(transparent)]
     OwnIdentity(#[from] OwnIdentityError),
     /// The check reached this proxy instead of a directory.
@@ -129,7 +129,7 @@ pub async fn inspect(
     reader: Option<&Reader>,
     limit: Duration,
 ) -> Result<(Option<Entry>, View), CheckError> {
-    // The view is compared with those of `present`, so it must be read with the same rights.
+    // The view is compared with the views of the servers in `present`, so it must be read with the same rights.
     let first_use = if present.iter().all(|it| it.has_own_identity) { FirstUse::Check } else { FirstUse::Anonymous };
     let attempt = |address| read_root_at(dialer, target, address, &present.check_mark, first_use, limit);
     let found = race::first_success(dialer.addresses(target, limit).await?, limit, attempt).await;
@@ -185,15 +185,15 @@ async fn read_root_at(
     let root = query_root(&mut connection, mark, limit).await.inspect_err(|_| dialer.recheck(target))?;
     let mut connection = replace_if_spent(dialer, connection, limit).await?;
     if implicit_login::end(&mut connection, first_use, limit).await? == Ending::Done && first_use == FirstUse::Check {
-        // The test has ended the login of the proxy's certificate. The checks of the other servers still read with it,
-        // and beside them this one might look empty. So go on with a new connection.
+        // The test has ended the login that the proxy's certificate provided. The checks of the other servers still
+        // read with that login, so this server might look empty by comparison. Continue with a new connection.
         send_unbind(&mut connection).await;
         connection = replace(dialer, connection, limit).await?;
     }
     Ok((connection, root))
 }
 
-/// Opens another connection to the same address if the server may close this one for the search that it has refused.
+/// Opens another connection to the same address if the server may close this one after rejecting a search.
 async fn replace_if_spent(
     dialer: &Dialer,
     connection: UpstreamConnection,
@@ -212,7 +212,7 @@ async fn replace(
     Box::pin(dialer.connect_at(&target, address, Handshake::Resumed, dialer.clock.now().after(limit), limit)).await
 }
 
-/// What the caller wants of a new connection.
+/// The caller's requirements for a new connection.
 #[derive(Clone, Copy, Debug)]
 pub struct ConnectOptions {
     pub first_use: FirstUse,
@@ -221,7 +221,8 @@ pub struct ConnectOptions {
     pub needs_probe: bool,
 }
 
-/// Opens a connection for a client. After `head_start`, it has begun with every address that it tries.
+/// Opens a connection for a client. Within `head_start`, an attempt has been started for every address that will be
+/// tried.
 ///
 /// In two cases the connection must answer a read of the rootDSE before it is checked out:
 /// - Its address has never answered a check. The host name may have started to lead to this proxy a moment ago, and
@@ -244,8 +245,8 @@ pub async fn connect_for_client(
         }
         connect_to_one_of(addresses, dialer, target, targets, options, head_start, dialer.clock.now().until(deadline))
     };
-    // The first attempt goes on meanwhile: some name servers give another address for every question, and a server that
-    // is slow would never be reached.
+    // The first attempt continues meanwhile: some name servers return a different address for every query, and a slow
+    // server would otherwise never be reached.
     let after_move = async {
         let new_addresses = dialer.wait_for_move(target, &addresses).await;
         Box::pin(connect(new_addresses)).await
@@ -319,7 +320,7 @@ async fn query_root(
     connection.target.has_answered.store(true, Ordering::Relaxed);
     let state = &connection.target.state;
     state.root_dse.learn(root.as_ref());
-    // Last, because from then on a client's connection no longer asks for itself.
+    // Do this last, because from then on client connections no longer read the rootDSE themselves.
     state.loop_guard.note_answer_from(connection.address.socket);
     Ok(root)
 }

@@ -1,4 +1,5 @@
-//! The probe that decides whether the port is open: a read of the rootDSE at every address of every server.
+//! The probe that decides whether the proxy keeps its listening port open: a read of the rootDSE at every address of
+//! every server.
 
 use std::sync::Arc;
 use std::time::Duration;

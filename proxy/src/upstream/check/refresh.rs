@@ -12,7 +12,7 @@ use crate::upstream::discover::listing::Listing;
 use crate::upstream::discover::lookup;
 use crate::upstream::targets::Targets;
 
-/// Returns `targets` after a lookup for each upstream that has had none.
+/// Returns `targets` after a DNS lookup for each upstream that has not been looked up yet.
 pub async fn first(dialer: &Arc<Dialer>, mut targets: Arc<Targets>) -> Arc<Targets> {
     let mut lookups = JoinSet::new();
     for upstream in targets.upstreams() {
@@ -26,7 +26,7 @@ pub async fn first(dialer: &Arc<Dialer>, mut targets: Arc<Targets>) -> Arc<Targe
     targets
 }
 
-/// Other servers for one upstream.
+/// A new list of servers for one upstream.
 pub struct Change {
     before: Arc<Endpoints>,
     after: Arc<Endpoints>,
@@ -114,7 +114,7 @@ mod tests {
         Targets::build(&loaded, CheckMark::of_process(1), &Metrics::new(&[], &[]), previous).unwrap()
     }
 
-    /// Lists `dcN` with a priority for each pair.
+    /// Builds a change that lists the server `dcN` for each pair of N and priority.
     fn change(targets: &Targets, records: &[(u8, u16)]) -> Change {
         let ttl = Duration::ZERO;
         let records = records.iter().map(|&(number, priority)| {
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn endpoints_that_stay_keep_their_targets_and_only_the_best_take_new_clients() {
+    fn remaining_endpoints_keep_their_targets_and_only_the_best_priority_gets_new_clients() {
         let first = listed(&loaded("corp.example", None), &[(1, 7), (2, 5), (3, 9)]);
         assert_eq!(order(&first), ["site/dc2:389", "site/dc1:389", "site/dc3:389", "spare"]);
         let seen_by = |targets: &Targets| -> Vec<_> {
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_goes_down_and_up_meanwhile_is_in_the_order_exactly_once() {
+    fn a_server_that_goes_down_and_up_during_a_lookup_is_listed_exactly_once() {
         let targets = listed(&loaded("corp.example", None), &[(1, 7)]);
         let (spare, policy) = (
             targets.iter().last().unwrap(),
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reload_keeps_the_endpoints_of_the_same_name_only() {
+    fn a_reload_keeps_discovered_endpoints_only_if_the_name_is_unchanged() {
         let first = listed(&loaded("corp.example", None), &[(1, 0)]);
         let same = loaded("corp.example", Some(&first));
         assert!(first.iter().all(|target| same.is_current(target)));

@@ -26,7 +26,7 @@ use crate::upstream::targets::Targets;
 pub(super) struct TrialBind {
     /// The name in the client's bind, which says below which base to bind.
     name: Arc<[u8]>,
-    /// True if another server is suspected, and this one only shows what is usual.
+    /// True if the trial only provides a baseline for another server that may be faulty.
     is_comparison: bool,
 }
 
@@ -34,8 +34,8 @@ impl TrialBind {
     /// Returns the trial that is due at `address`. `views` are those of all addresses that answer.
     pub(super) fn due(address: &Arc<Address>, views: &[(Arc<Address>, View)]) -> Option<Self> {
         let others = || views.iter().filter(|(other, _)| !Arc::ptr_eq(other, address));
-        // Some directories answer every unknown name with an error, so that counts only beside a server that does
-        // better. Without one, the trial would be repeated at every check and never show anything.
+        // Some directories answer every unknown name with an error, so an error counts only if another server answers
+        // normally. Without another server, the trial would be repeated at every check and never prove anything.
         if others().next().is_none() || address.health().errs_like_the_others() {
             address.suspicious_bind.lock().take_if(|it| matches!(it.answer, BindAnswer::Errs(_)));
         }
@@ -47,7 +47,8 @@ impl TrialBind {
         Some(Self { name, is_comparison: true })
     }
 
-    /// The suspicion stays until the server checks a password again. `read` has its answers for `bases`.
+    /// Runs the trial bind. The server stays under suspicion until it checks a password again. `read` has the server's
+    /// answers for `bases`.
     pub(super) async fn run(
         &self,
         connection: &mut UpstreamConnection,
@@ -113,7 +114,7 @@ async fn bind_below(connection: &mut UpstreamConnection, base: &str, limit: Dura
 /// Returns the base below which to bind.
 ///
 /// Only one client's name is kept. If it lies outside all bases, dropping the trial would let a misconfigured client
-/// hide a fault that the others meet too. So the first base whose read does not fail is used.
+/// hide a fault that affects other clients too. So the first base whose read does not fail is used.
 fn base_of(name: &[u8], bases: &[String], read: &Bases) -> Option<String> {
     if bases.is_empty() {
         return Some(String::from_utf8_lossy(name).split_once(',')?.1.to_owned());

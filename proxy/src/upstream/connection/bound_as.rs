@@ -1,4 +1,4 @@
-//! The identity that the directory sees on a connection. Pure.
+//! The identity that the directory sees on a connection. Does no I/O.
 //!
 //! A connection becomes anonymous in one way only: by a successful anonymous bind of LDAP version 3.
 
@@ -11,14 +11,14 @@ pub enum BoundAs {
     Anonymous,
     /// A user. The connection may be checked out for a simple bind, or for anything after an anonymous bind.
     Somebody,
-    /// The proxy's own reader account. No client may act as it, so the connection is checked out like one of
+    /// The proxy's own service account. No client may act as it, so the connection is checked out like one of
     /// `Somebody`.
     Reader(ReaderId),
     /// The proxy cannot tell, or the connection holds state that the next session would notice. It is never reused.
     Unknown,
 }
 
-/// Identifies a reader account with one password.
+/// Identifies a service account with one password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReaderId(pub u64);
 
@@ -26,8 +26,8 @@ impl BoundAs {
     /// Returns the identity after `bind` was answered with `code`, which is `None` if the answer was no BindResponse.
     ///
     /// A failed bind does not make a connection anonymous: Samba keeps the previous user, and OpenLDAP 2.5 continues as
-    /// the owner of the expired password that it has just refused. Other versions and SASL lead to `Unknown`, because
-    /// 389 DS keeps the protocol version with the connection, and slapd the text of a failed SASL bind.
+    /// the user whose expired password it has just rejected. Other versions and SASL lead to `Unknown`, because 389 DS
+    /// keeps the protocol version with the connection, and slapd the text of a failed SASL bind.
     pub fn after(self, bind: &Bind, code: Option<u32>) -> Self {
         if bind.version() != 3 || !bind.is_simple() {
             return Self::Unknown;
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_proxy_cannot_read_is_never_reused() {
+    fn a_connection_is_never_reused_after_a_bind_that_the_proxy_cannot_interpret() {
         let bind = |version, authentication| {
             let parsed = BindRequest { version, name: b"", authentication, controls: Controls::default() };
             Bind::new(&[], 1, Some(&parsed))

@@ -32,7 +32,8 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 /// How long a client waits for DNS while a known address works. It is enough for the second name server to answer if
 /// the first is silent.
 const MAX_WAIT_FOR_KNOWN_NAME: Duration = Duration::from_secs(1);
-/// The former address of a server often swallows connections instead of refusing them.
+/// A connection attempt counts as hanging after this time. The former address of a server often drops connection
+/// attempts instead of refusing them.
 const HANGS_AFTER: Duration = Duration::from_millis(900);
 
 /// Why no connection was made. No client request was sent, so another upstream may be tried.
@@ -58,7 +59,7 @@ pub enum ConnectError {
 }
 
 impl ConnectError {
-    /// Returns the text, with the remedy if TLS failed. For an upstream, `diagnose` knows more.
+    /// Returns the error text, with the fix if TLS failed. For an upstream, `diagnose` gives more detail.
     pub fn with_remedy(&self) -> String {
         match self {
             Self::Tls(fault) => format!("{self}; {}", fault.remedy()),
@@ -66,7 +67,7 @@ impl ConnectError {
         }
     }
 
-    /// Returns true if nothing was reached. The error of another address then tells more.
+    /// Returns true if no server was reached. The error of another address is then more informative.
     pub fn is_unreached(&self) -> bool {
         matches!(self, Self::Refused { .. } | Self::Timeout(_))
     }
@@ -85,7 +86,7 @@ impl ConnectError {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Handshake {
-    /// If there is a session to resume.
+    /// Resumes a TLS session if there is one.
     Resumed,
     Full,
 }
@@ -190,8 +191,8 @@ impl Dialer {
             other => other,
         })?;
         if let Transport::Tcp(stream) = &transport {
-            // Not in `prepare`: the option also ends connections to a server that stops reading for so long, which only
-            // a directory never does. It cannot fail on a TCP socket.
+            // The option is not set in `prepare`, because it also ends connections to a server that stops reading for
+            // that long. A directory never does that, but other servers may. Setting it cannot fail on a TCP socket.
             let _ = linux_options::set_user_timeout(&socket2::SockRef::from(stream), TCP_USER_TIMEOUT);
         }
         let mut connection = UpstreamConnection::new(transport, target.clone(), address, self.clock);
@@ -217,7 +218,7 @@ impl Dialer {
         Ok(connection)
     }
 
-    /// Has the name of `target` resolved again. The former address of a moved server may still accept connections, and
+    /// Triggers a new DNS lookup for `target`. The former address of a moved server may still accept connections, and
     /// fail only in the handshake or at the first request.
     pub fn recheck(&self, target: &Target) {
         if let TargetAddress::Name(host, _) = &target.endpoint {
@@ -264,7 +265,7 @@ impl Dialer {
         opened.unwrap_or(Err(ConnectError::Timeout(limit)))
     }
 
-    /// Has the name of `endpoint` looked up anew if `opening` fails or hangs, because its host may have moved.
+    /// Triggers a new DNS lookup for `endpoint` if `opening` fails or hangs, because its host may have moved.
     async fn recheck_unless_opened(
         &self,
         endpoint: &TargetAddress,

@@ -13,7 +13,7 @@ use crate::upstream::server::addresses::Address;
 use crate::upstream::server::route::{Route, Standing};
 use crate::upstream::server::session_slots::SlotKind;
 
-/// An upstream connection in the hands of one session.
+/// An upstream connection that only one session uses.
 pub struct ExclusiveConnection {
     pub(in crate::upstream) connection: UpstreamConnection,
     pub(in crate::upstream) outbox: Outbox,
@@ -53,7 +53,7 @@ impl ExclusiveConnection {
             .is_some_and(|route| matches!(route.standing(), Standing::Retired { .. } | Standing::Revoked))
     }
 
-    /// Returns whether nothing of this session is left on the connection.
+    /// Returns whether the connection holds no state from this session.
     pub fn is_reusable(&self) -> bool {
         self.is_clean() && self.connection.is_reusable()
     }
@@ -63,7 +63,7 @@ impl ExclusiveConnection {
         self.streaming == 0 && self.outbox.is_empty() && self.connection.is_clean()
     }
 
-    /// Counts the connection of a login among those that do not come back when other sessions wait.
+    /// Counts a logged-in connection among those that are not returned to the pool when other sessions wait.
     pub(in crate::upstream) fn count_as_login(&mut self) {
         if !self.connection.is_anonymous() {
             self.connection.slot = self.connection.slot.take().and_then(|slot| slot.pass_to(SlotKind::Login));
@@ -93,7 +93,8 @@ impl ExclusiveConnection {
 
     /// Sends an anonymous bind. Returns `false` if the directory refuses it.
     ///
-    /// What an LDAPv2 or SASL bind has left on the connection keeps it from other sessions, but not from this one.
+    /// State that an LDAPv2 or SASL bind has left on the connection prevents its use by other sessions, but not by this
+    /// one.
     ///
     /// # Errors
     /// The connection cannot be used any more.
@@ -106,7 +107,7 @@ impl ExclusiveConnection {
         &mut self.connection.transport
     }
 
-    /// Returns the bytes that were held back, and holds them no longer.
+    /// Removes and returns the buffered bytes.
     pub fn take_held(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.connection.unread)
     }

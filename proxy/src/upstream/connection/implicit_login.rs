@@ -69,11 +69,11 @@ pub enum Ending {
     Skipped,
 }
 
-/// Ends the login that came with a new connection. The first connection to an address proves that this worked, and so does
-/// each further anonymous one until the directory has answered "Who am I?".
+/// Ends the implicit login of a new connection. The first connection to an address verifies that the login has ended,
+/// and so does each further anonymous connection until the directory has answered "Who am I?".
 ///
-/// After that proof, the other connections keep the login and stay [`super::bound_as::BoundAs::Somebody`]. A directory may
-/// count every bind against a quota: Google's allows four a second.
+/// After that verification, the other connections keep the login and stay [`super::bound_as::BoundAs::Somebody`]. A
+/// directory may count every bind against a quota: Google's allows four a second.
 ///
 /// # Errors
 /// Clients may not use the target.

@@ -1,7 +1,7 @@
-//! Chooses the message IDs on a connection that one client after the other uses. Pure.
+//! Chooses the message IDs on a connection that successive clients use. Does no I/O.
 //!
-//! Nearly every client gives its bind the ID 1. OpenDJ clears up after a request when it has sent the answer, and if the
-//! next request has the same ID by then, that one is never answered.
+//! Nearly every client gives its bind the ID 1. OpenDJ cleans up a request only after it has sent the answer, and if
+//! the next request has the same ID by then, the next request is never answered.
 
 use crate::codec::frame::{self, Peek};
 use crate::codec::{edit, element};
@@ -35,9 +35,10 @@ impl MessageIds {
         (self.last, self.last_of_client) = (id, id);
     }
 
-    /// Returns the ID under which a bind is sent: its own if the numbers on this connection still go up with it.
+    /// Returns the ID with which a bind is sent: the client's ID, if it is higher than the IDs already used on this
+    /// connection.
     ///
-    /// An ID of 0 or a negative one stays too, because only the directory knows whether it takes those.
+    /// An ID of 0 or a negative ID is also kept, because only the directory knows whether it accepts those.
     pub fn for_bind(&mut self, id: u32) -> u32 {
         if id.cast_signed() > 0 && (id <= self.last_of_client || id >= FIRST_OWN_ID) {
             return self.next_own();
@@ -65,7 +66,7 @@ pub(super) fn restore(answer: &mut Vec<u8>, peek: &mut Peek, id: u32) {
     let rest = peek.total - peek.op_offset;
     // The usual answer is rewritten in place. A success under the proxy's ID begins `30 0F 02 04 20 00 00 00`, and the
     // client that sent ID 1 gets `30 0C 02 01 01`. That needs an ID and a length (3 + `rest`) below 0x80, or the client
-    // would read a negative ID or the start of a long length. Active Directory's `30 84 ...` takes the other way, so
+    // would read a negative ID or the start of a long length. Active Directory's `30 84 ...` takes the slow path, so
     // that the client gets the same bytes as on a direct connection.
     if id < 0x80 && rest < 0x7D && answer[1] < 0x80 && peek.op_offset >= 5 {
         answer[1..5].copy_from_slice(&[3 + rest as u8, element::INTEGER, 1, id as u8]);
@@ -97,7 +98,7 @@ mod tests {
     use crate::codec::build;
 
     #[test]
-    fn a_bind_keeps_its_id_only_while_the_numbers_go_up() {
+    fn a_bind_keeps_its_message_id_only_while_the_ids_increase() {
         let (mut ids, own) = (MessageIds::default(), FIRST_OWN_ID);
         assert_eq!([1, 1, 1, 2, 2, own + 2].map(|id| ids.for_bind(id)), [1, own, own + 1, 2, own + 2, own + 3]);
         ids.note_forwarded(7);
@@ -121,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_of_four_octets_stays_one() {
+    fn renumbering_preserves_a_four_octet_length_encoding() {
         let mut answer = vec![0x30, 0x84, 0, 0, 0, 8, 2, 4, 0x20, 0, 0, 0, 0x61, 0];
         let mut peek = frame::peek(&answer, usize::MAX).unwrap().unwrap();
         restore(&mut answer, &mut peek, 1);

@@ -39,19 +39,22 @@ use crate::net::stream::Transport;
 pub const MAX_WHOLE_ANSWER_BYTES: usize = 1 << 20;
 /// The message ID with which the proxy builds its own requests. The connection sends each under a new one.
 const OWN_MESSAGE_ID: u32 = message_ids::FIRST_OWN_ID;
-/// The room for a read is zeroed before and wiped after it, and most answers are short.
+/// The minimum size of a read. It is small because the buffer is zeroed before each read and wiped after it, and most
+/// answers are short.
 const MIN_READ_BYTES: usize = 1024;
 const MAX_READ_BYTES: usize = 4096;
-/// After this long without an answer, a balancer or a firewall may have forgotten the connection without a word.
+/// After this long without an answer, a load balancer or a firewall may have silently dropped the connection.
 pub const PROBE_AFTER_IDLE: Duration = Duration::from_secs(2);
 
-/// What the directory may remember of clients' requests on a connection, apart from the login. A bind does not end it.
+/// The state that the directory may keep from clients' requests on a connection, apart from the login. A bind does not
+/// clear it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ServerState {
     None,
-    /// Requests were sent, and their session has not said that they left nothing.
+    /// Requests were sent, and their session has not declared whether they left any state.
     Unchecked,
-    /// A sort, a view, a transaction, an unfinished paged search, or something that the proxy does not know.
+    /// A sort, a virtual list view, a transaction, an unfinished paged search, or something that the proxy does not
+    /// know.
     Lasting,
 }
 
@@ -86,7 +89,7 @@ pub struct UpstreamConnection {
     pub(super) route: Option<Arc<Route>>,
     /// Bytes that were received but not passed on yet: at most the start of a message.
     pub(super) unread: Vec<u8>,
-    /// The right to keep the connection for longer than a bind takes.
+    /// The permission to keep the connection for longer than a bind takes.
     pub(super) slot: Option<SessionSlot>,
     bound_as: BoundAs,
     has_carried_bind: bool,
@@ -105,7 +108,7 @@ pub struct UpstreamConnection {
     pub(super) is_surplus: bool,
     /// True if the connection serves one client and is then closed.
     pub(super) is_dedicated: bool,
-    /// `None` for the connection of a check, which counts nowhere.
+    /// `None` for a health check's connection, which does not count toward any limit.
     permit: Option<Permit>,
 }
 
@@ -138,7 +141,7 @@ impl UpstreamConnection {
         }
     }
 
-    /// Makes a new connection one of those that serve clients.
+    /// Attaches a permit to a new connection, so that it counts among the connections that serve clients.
     #[must_use]
     pub(super) fn admitted(mut self, permit: Permit) -> Self {
         self.target.state.addresses.prefer(&self.address);
@@ -187,7 +190,7 @@ impl UpstreamConnection {
         self.bound_as == BoundAs::Anonymous
     }
 
-    /// Returns whether the directory runs the next operation as this reader account.
+    /// Returns whether the directory runs the next operation as this service account.
     pub(super) fn is_reader(&self, reader: ReaderId) -> bool {
         self.bound_as == BoundAs::Reader(reader)
     }
@@ -297,8 +300,8 @@ impl UpstreamConnection {
                 (message, peek) = self.answer_to(Cow::Borrowed(&[]), peek.message_id, limit).await?;
             }
             let code = result::code_of(&message, &peek);
-            // This server closes a connection after it has refused a search. A health check's connection (no permit) is
-            // left alone and tests that anew, because the close that we saw may only have been a restart.
+            // This server closes a connection after it has rejected a search. A health check's connection (no permit)
+            // is exempt, so that it tests that behavior again: the close that we saw may only have been a restart.
             if code != Some(code::SUCCESS) && self.permit.is_some() && self.address.after_refusal.closes() {
                 self.taint();
             }
@@ -360,13 +363,13 @@ impl UpstreamConnection {
         Ok(answer)
     }
 
-    /// Like [`Self::bind_with`], without a control of the proxy's.
+    /// Like [`Self::bind_with`], but the proxy adds no control.
     pub async fn bind(&mut self, bind: &Bind, limit: Duration) -> Result<(Vec<u8>, Peek), ExchangeError> {
         self.bind_with(bind, PolicyControl::AsSent, limit).await
     }
 
-    /// Sends a bind and returns its answer, which has the bind's message ID whichever the directory has seen. Nothing else
-    /// can make a connection anonymous.
+    /// Sends a bind and returns its answer with the bind's original message ID, even if the directory saw another ID.
+    /// Only this method can make a connection anonymous.
     ///
     /// # Errors
     /// The directory may have counted the bind. The connection is never reused.
@@ -407,7 +410,7 @@ impl UpstreamConnection {
         Ok(answer.op == op::BIND_RESPONSE && result::code_of(&message, &answer) == Some(code::SUCCESS))
     }
 
-    /// Logs in the proxy's reader account, and returns the result code with the whole answer.
+    /// Logs in the proxy's service account, and returns the result code with the whole answer.
     pub(super) async fn log_in(
         &mut self,
         bind: &Bind,

@@ -22,9 +22,9 @@ impl UpstreamConnection {
         probed
     }
 
-    /// Keeps the connection from being checked out after a refused search, unless the server is known to leave it open.
-    /// Another probe finds that out: a look at the socket would not, because the server's close may still be on its
-    /// way.
+    /// Prevents the connection from being checked out after a rejected search, unless the server is known to leave it
+    /// open. A second probe finds that out. Inspecting the socket would not, because the server's close may not have
+    /// arrived yet.
     pub(in crate::upstream) async fn check_after_refusal(&mut self, limit: Duration) {
         if !self.is_clean() || self.address.after_refusal.keeps_open() {
             return;

@@ -8,15 +8,15 @@ use futures_util::stream::FuturesUnordered;
 
 use crate::upstream::server::addresses::Address;
 
-/// The time is divided into the head starts of at most this many addresses. With dozens, each would get too little for
-/// a server that is far away.
+/// The time limit is divided among at most this many addresses, as a head start for each. With dozens of addresses,
+/// each share would be too short for a distant server.
 const MAX_HEAD_STARTS: usize = 4;
 
 /// Returns the first success of `attempt`, or all errors in the order of the addresses. The next address is tried when one
 /// has failed or had its part of `limit`; the earlier attempts go on meanwhile.
 ///
-/// `addresses` are in order. Sick ones are left out if there is a healthy one. Should that fail, the client is better
-/// served by the next server than by an empty machine of this one.
+/// `addresses` are in order. Degraded addresses are skipped if there is a healthy one. If the healthy address fails,
+/// the client is better served by the next server than by an empty replica behind this server's name.
 pub async fn first_success<T, E, Attempt: Future<Output = Result<T, E>>>(
     mut addresses: Vec<Arc<Address>>,
     limit: Duration,

@@ -40,7 +40,8 @@ pub struct Endpoints {
 }
 
 impl Endpoints {
-    /// Builds the servers of `upstream`. What DNS has listed before is kept if the question is the same, even under another name.
+    /// Builds the servers of `upstream`. Servers that DNS has listed before are kept if the DNS query is the same, even
+    /// if the upstream was renamed.
     pub fn build(
         upstream: &Upstream,
         loaded: &Loaded,
@@ -228,7 +229,7 @@ impl Endpoints {
             connections: target.state.capacity.permits.taken(),
             hash: target.hash,
         };
-        // Every login comes here, so a single server costs no allocation.
+        // Every login calls this, so the case of a single server avoids allocating.
         let (only, several) = match self.members.as_slice() {
             [_] => (Some(0), Vec::new()),
             all => {

@@ -1,4 +1,4 @@
-//! The servers that DNS lists for one upstream, kept from one answer to the next. Pure.
+//! The servers that DNS lists for one upstream, kept from one answer to the next. Does no I/O.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub struct Addresses {
     pub v6: Records<IpAddr>,
 }
 
-/// All that one lookup brought.
+/// All results of one lookup.
 pub enum Answer {
     Services { targets: Records<(Service, Addresses)>, refusals: Vec<String>, left_out: usize },
     Addresses { addresses: Addresses, port: u16 },
@@ -97,7 +97,8 @@ impl Listing {
         problems.dedup();
         problems.truncate(MAX_PROBLEMS);
         let mut unlisted = self.all_unlisted_since(self.empty_since.unwrap_or(now));
-        // Only a lookup ends the grace. With a timer, a single response with a TTL of five minutes would be enough.
+        // Only a lookup ends the grace period. With a timer, a single incomplete response with a TTL of five minutes
+        // would be enough to remove a server.
         unlisted.retain(|(old, since)| {
             now.since(*since) < UNLISTED_GRACE
                 && !servers.iter().any(|it| it.place == old.place && it.addresses == old.addresses)
@@ -121,7 +122,7 @@ impl Listing {
     }
 }
 
-/// Collects what the parts of an answer say besides their records.
+/// Collects information from the parts of an answer other than their records.
 struct Reading<'a> {
     before: &'a Listing,
     ttl: Duration,
@@ -234,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn ten_minutes_without_a_name_server_change_nothing() {
+    fn a_ten_minute_dns_outage_does_not_change_the_listed_servers() {
         let outages: [(Answer, fn() -> Answer); 3] = [
             (addresses(found([1, 2], 5)), || addresses(failed())),
             (two_targets(found([1], 5)), || services(failed())),
@@ -254,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn empty_answers_are_believed_after_five_minutes_in_a_row() {
+    fn empty_answers_remove_the_servers_only_after_five_consecutive_minutes() {
         let mut listing = unasked();
         for (second, records, servers) in [
             (0, found([1], 5), 1),
@@ -271,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_without_an_address_is_dropped_and_named() {
+    fn a_target_without_an_address_is_dropped_and_reported() {
         let listing = unasked()
             .after(two_targets(found([1], 5)), ProcessTick(0))
             .after(two_targets(Records::Empty), ProcessTick(1));

@@ -9,7 +9,7 @@ use crate::net::records::{Records, Service};
 use crate::net::resolve::Resolver;
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
-/// Each question needs a file descriptor.
+/// Each DNS query needs a file descriptor.
 const MAX_CONCURRENT_LOOKUPS: usize = 16;
 
 pub async fn ask(source: &DnsSource) -> Answer {

@@ -1,4 +1,4 @@
-//! Orders the endpoints of one upstream (RFC 2782). Pure.
+//! Orders the endpoints of one upstream (RFC 2782). Does no I/O.
 
 use rand::Rng;
 
@@ -48,7 +48,7 @@ mod tests {
     use crate::upstream::select::affinity::UpstreamHash;
 
     #[test]
-    fn priority_comes_first_and_records_of_weight_zero_share_its_last_place() {
+    fn endpoints_are_ordered_by_priority_with_weight_zero_last_within_a_priority() {
         let candidates = [(1, 100), (0, 0), (0, 0), (0, 1)].map(|(priority, weight)| {
             let (rank, hash) = (Rank { priority, weight }, UpstreamHash::of("dc"));
             Candidate { priority: rank.tier(), weight: rank.share(), up: true, connections: 0, hash }

@@ -1,4 +1,4 @@
-//! What an upstream asks DNS for, and which SRV records it accepts. Pure.
+//! What an upstream asks DNS for, and which SRV records it accepts. Does no I/O.
 
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -28,7 +28,7 @@ pub struct Filter {
     domain: Option<String>,
 }
 
-/// The SRV records of one answer, sorted out.
+/// The SRV records of one answer, divided into accepted and rejected ones.
 #[derive(Debug, Default)]
 pub struct Choice {
     pub accepted: Vec<Service>,
@@ -120,14 +120,14 @@ mod tests {
     }
 
     #[test]
-    fn the_configured_port_wins_and_no_server_counts_twice() {
+    fn the_configured_port_overrides_the_srv_port_and_duplicates_are_removed() {
         let records = vec![Service { port: 3268, ..record("dc1", 5) }, record("dc1", 0), record("", 0)];
         let choice = Filter { port: Some(636), domain: None }.choose(records);
         assert_eq!((choice.accepted, choice.refusals), (vec![Service { port: 636, ..record("dc1", 0) }], vec![]));
     }
 
     #[test]
-    fn the_best_64_are_used_in_whatever_order_they_come() {
+    fn the_best_64_records_are_used_regardless_of_their_order_in_the_answer() {
         let filter = Filter { port: None, domain: None };
         let records = || (0..70).map(|number| record(&format!("dc{number}"), u16::from(number != 9)));
         let choice = filter.choose(records().collect());

@@ -23,7 +23,7 @@ pub enum Observation<'a> {
     Answered,
     /// A check or a connection has failed, or a bind has timed out while nothing else was answered.
     Failed { failure: Failure, policy: &'a HealthCheck, now: ProcessTick },
-    /// During an outage, a request or a connection attempt has waited in vain.
+    /// During an outage, a request or a connection attempt has got no response.
     Unanswered { since: ProcessTick },
     /// New connections fail, but one that was already open has answered. See [`AddressHealth::begin_test`].
     PassedTest { now: ProcessTick },
@@ -37,8 +37,8 @@ pub enum Observation<'a> {
     BindAnswered { login: Option<&'a [u8]> },
     /// A client's bind has got no answer within `limit`.
     BindTimedOut { login: LoginHash, limit: Duration, policy: &'a HealthCheck, now: ProcessTick },
-    /// A password that was right before is refused. `is_distrusted` is true if the negative cache has seen this server
-    /// refuse such passwords for many names.
+    /// A known-good password is rejected. `is_distrusted` is true if the negative cache has seen this server reject
+    /// known-good passwords for many names.
     RefusedGoodPassword { login: LoginHash, is_distrusted: bool, now: ProcessTick },
     /// Another address has accepted this login, or has failed it too.
     LoginElsewhere { login: LoginHash, is_accepted: bool, now: ProcessTick },
@@ -47,7 +47,7 @@ pub enum Observation<'a> {
     /// The server has refused a password without showing that it has the account. If it turns out to be empty, the
     /// password may have been right.
     ProvisionalFailure(ProvisionalFailure),
-    /// A request other than a bind has failed in a way that a sickness could explain, such as `noSuchObject`.
+    /// A request other than a bind has failed in a way that a degraded server could explain, such as `noSuchObject`.
     RequestFailed,
     /// A logged-in client can read one of [`AddressHealth::entries_to_prove`], or a test search has found an entry.
     ShowedEntry,
@@ -62,26 +62,27 @@ pub struct AddressHealth {
     has_worked: bool,
     pub(super) outage: Option<Outage>,
     pub(super) last_checks: Option<LastChecks>,
-    /// When the last check began that showed no symptom, or after which a client logged in.
+    /// When the server last worked: the start of the last check that showed no symptom, or after which a client logged
+    /// in.
     last_worked: ProcessTick,
     /// The time of the last [`Observation::SearchSucceeded`].
     last_successful_search: ProcessTick,
     last_failed_search: Option<ProcessTick>,
-    /// The sickness that the health checks show, as opposed to one that clients' logins show.
+    /// The degradation that the health checks show, as opposed to one that clients' logins show.
     pub(super) check_diagnosis: Option<Diagnosis>,
     /// A fault that two checks have met when reading a base entry. It affects connected clients, even if the diagnosis
     /// is that entries are missing.
     pub(super) read_fault: Option<Sickness>,
-    /// True from the first check that makes it look empty, before a second one has confirmed that.
+    /// True from the first check that makes the server look empty, before a second check has confirmed that.
     looks_empty: bool,
-    /// When it last had no symptom of missing entries.
+    /// When the server last showed no sign of missing entries.
     last_complete: ProcessTick,
-    /// True if it lacks the `contextCSN` of a server that has stalled.
+    /// True if this server lacks the `contextCSN` that a stalled server has.
     may_be_partial_copy: bool,
     failing_suffixes: FailingSuffixes,
     proof: Proof,
     failed_logins: FailedLogins,
-    /// True once a request has failed for the sickness that the checks show.
+    /// True once a request has failed because of the degradation that the checks show.
     pub(super) has_failed_request: bool,
     withdrawal: Withdrawal,
 }
@@ -135,7 +136,7 @@ impl AddressHealth {
         )
     }
 
-    /// Returns true if it is neither down nor sick. It may have failed a check or two.
+    /// Returns true if the address is neither down nor degraded. It may have failed a check or two.
     pub fn is_healthy(&self) -> bool {
         !self.is_down() && self.sickness().is_none()
     }
@@ -150,9 +151,9 @@ impl AddressHealth {
         self.outage.is_some()
     }
 
-    /// Returns true if connections to it time out, and neither a check nor a client has had an answer for 25 s. Until
-    /// then it may only have paused, and is worth waiting for. `last_heard` is when a client last got an answer from
-    /// it.
+    /// Returns true if connections to the address time out, and neither a check nor a client has had an answer for 25
+    /// s. Until then it may only have paused, and is worth waiting for. `last_heard` is when a client last got an
+    /// answer from it.
     pub fn is_long_silent(&self, last_heard: ProcessTick, now: ProcessTick) -> bool {
         self.outage.is_some_and(|outage| {
             let last_check = self.last_checks.as_ref().map_or(outage.since, |last_checks| last_checks.at);
@@ -174,7 +175,7 @@ impl AddressHealth {
         self.has_worked
     }
 
-    /// Returns true if it is down because TLS fails, for example with a certificate that has expired.
+    /// Returns true if the address is down because TLS fails, for example with a certificate that has expired.
     ///
     /// Its pooled connections are then no longer checked out. They still work, so they would go on carrying passwords
     /// to a server that the proxy no longer trusts, and hide the problem until the last of them closes.
@@ -198,17 +199,19 @@ impl AddressHealth {
         self.check_diagnosis.clone().or_else(|| self.failed_logins.sickness().map(Diagnosis::from))
     }
 
-    /// Returns a suffix that makes the server sick while clients use it, which [`Observation::Requested`] tells.
+    /// Returns a failing suffix that makes the server degraded while clients use it, as reported by
+    /// [`Observation::Requested`].
     pub fn failing_suffix(&self) -> Option<&Diagnosis> {
         self.failing_suffixes.first()
     }
 
-    /// Returns true if so many logins fail here that [`Observation::LoginElsewhere`] matters.
+    /// Returns true if enough logins fail here that [`Observation::LoginElsewhere`] matters.
     pub fn has_many_failed_logins(&self) -> bool {
         self.failed_logins.has_many()
     }
 
-    /// Returns true if this login has failed here, and should show at another server whose fault that was.
+    /// Returns true if this login has failed here, and should be sent to another server to show whether the server or
+    /// the password is at fault.
     pub fn needs_redispatch(&self, login: LoginHash) -> bool {
         self.failed_logins.needs_redispatch(login)
     }
@@ -220,9 +223,9 @@ impl AddressHealth {
 
     /// Returns what the server has shown, unless it refuses connections.
     ///
-    /// An empty replica is recognized only beside a server that has the entries. If the view of a primary that does not
-    /// respond were dropped, the replica would count as healthy just when it is the only one to answer, and would reject
-    /// every correct password.
+    /// An empty replica is recognized only by comparison with a server that has the entries. If the view of a primary
+    /// that does not respond were dropped, the replica would count as healthy just when it is the only one to answer,
+    /// and would reject every correct password.
     pub fn views_for_comparison(&self, last_heard: ProcessTick, now: ProcessTick) -> Option<ComparedViews> {
         let check = &self.last_checks.as_ref().filter(|_| !self.is_refusing())?.latest;
         let latest = (!self.is_long_silent(last_heard, now)).then(|| check.seen.clone());
@@ -238,25 +241,28 @@ impl AddressHealth {
         self.outage.is_some_and(|outage| matches!(outage.last, Failure::Tls | Failure::Other))
     }
 
-    /// Returns true if it has its entries and is at worst slow, so that a client should wait for it instead of using an
-    /// empty server.
+    /// Returns true if the server has its entries and is at worst slow, so that a client should wait for it instead of
+    /// using an empty server.
     pub fn outranks_empty(&self, last_heard: ProcessTick, now: ProcessTick) -> bool {
         self.has_worked && !self.lacks_entries() && !self.is_refusing() && !self.is_long_silent(last_heard, now)
     }
 
-    /// Returns true if the checks have shown a fault, and no client has logged in, for longer than a pause lasts.
+    /// Returns true if the checks have shown a fault, and no client has logged in, for longer than a server could
+    /// merely be pausing.
     pub fn is_long_degraded(&self, now: ProcessTick) -> bool {
         self.check_diagnosis.is_some() && now.since(self.last_worked) >= MAX_SERVER_PAUSE
     }
 
-    /// Returns true if neither a check nor a client has been able to read an entry for longer than a pause lasts.
+    /// Returns true if neither a check nor a client has been able to read an entry for longer than a server could
+    /// merely be pausing.
     pub fn has_lost_database(&self, now: ProcessTick) -> bool {
         self.check_diagnosis.as_ref().is_some_and(|it| it.base.is_some() && !it.sickness.lacks_entries())
             && self.is_long_degraded(now)
             && now.since(self.last_successful_search) >= MAX_SERVER_PAUSE
     }
 
-    /// Returns true if it answers for its rootDSE but not for its base entry, even if it also lacks entries.
+    /// Returns true if the server answers reads of its rootDSE but not of its base entry, even if it also lacks
+    /// entries.
     pub fn reads_time_out(&self) -> bool {
         matches!(self.read_fault.or(self.sickness_by_checks()), Some(Sickness::BaseUnanswered(_)))
     }
@@ -266,12 +272,12 @@ impl AddressHealth {
         self.last_failed_search.is_some_and(|at| at > self.last_worked.max(self.last_successful_search))
     }
 
-    /// Returns true if it responds, and lacks only its `contextCSN`.
+    /// Returns true if the server responds, and lacks only its `contextCSN`.
     pub fn may_be_complete(&self) -> bool {
         self.sickness_by_checks() == Some(Sickness::Incomplete) && self.may_have_users()
     }
 
-    /// Returns true if an anonymous search can show whether it has its entries.
+    /// Returns true if an anonymous search can show whether the server has its entries.
     pub fn can_be_tested_by_search(&self) -> bool {
         self.may_be_complete() && self.answered_view().is_some_and(View::shows_base_to_anonymous)
     }
@@ -295,8 +301,8 @@ impl AddressHealth {
 
     /// Returns true if successful logins should be counted as [`Proof`] that the server has its entries.
     ///
-    /// They also count at a server that shows no base at all, even while no other server shows more. Otherwise a
-    /// primary that has served logins for weeks would be taken for empty on the day when a replica with looser access
+    /// Logins also count at a server that shows no base at all, even while no other server shows more. Otherwise a
+    /// primary that has served logins for weeks would be considered empty on the day when a replica with looser access
     /// rules is added.
     fn awaits_proof(&self) -> bool {
         self.proof != Proof::HasEntries
@@ -315,7 +321,7 @@ impl AddressHealth {
 
     fn record_success(&mut self) {
         // Binds that timed out during the outage say nothing about the server that has come back, and must not keep it
-        // sick.
+        // degraded.
         if self.is_down() {
             self.failed_logins = FailedLogins::default();
         }
@@ -335,9 +341,8 @@ impl AddressHealth {
         let view = &checks.latest.answered;
         let before = checks.previous.as_ref().map(|previous| &previous.answered);
         self.proof = self.proof.after_check(before, view);
-        // Entries have appeared, so the server was incomplete until now. If it has refused Alice meanwhile, her
-        // password may have been right, and she would be refused from the negative cache although the replica is
-        // complete by now.
+        // Entries have appeared, so the server was incomplete until now. A password that it rejected meanwhile may have
+        // been correct, and the negative cache would keep rejecting it although the replica is now complete.
         if before.is_some_and(|before| view.has_more_than(before)) {
             self.withdrawal.withdraw_all();
         }
@@ -348,10 +353,10 @@ impl AddressHealth {
         self.last_checks = Some(checks);
     }
 
-    /// Compares the last two views with those of the `others`, and decides whether the server is sick.
+    /// Compares the last two views with those of the `others`, and decides whether the server is degraded.
     ///
     /// It takes two checks in a row with a symptom. Otherwise a single `busy` from a primary under load would send all
-    /// new clients to the standby. One check without a symptom ends the sickness.
+    /// new clients to the standby. One check without a symptom makes the server healthy again.
     fn diagnose(&mut self, others: &[&ComparedViews], policy: &HealthCheck, now: ProcessTick) {
         let Some(LastChecks { latest, previous, at, changed_after: _ }) = &self.last_checks else { return };
         let has_lacked_entries = self.looks_empty || self.lacks_entries();
@@ -359,7 +364,8 @@ impl AddressHealth {
         if !has_lacked_entries {
             self.last_complete = now;
         }
-        // A server that was long silent before these entries disappeared cannot show a later change of the access rules.
+        // A server that had long been unresponsive before these entries disappeared is no basis for comparison, because
+        // it cannot reflect a later change of the access rules.
         let is_witness =
             |it: &&ComparedViews| it.latest.is_some() || self.last_complete.since(it.checked) < MAX_SERVER_PAUSE;
         let others: &[&ComparedViews] = &others.iter().copied().filter(is_witness).collect::<Vec<_>>();
@@ -369,7 +375,7 @@ impl AddressHealth {
         let partial = symptoms.iter().filter(|symptom| symptom.is_partial);
         self.failing_suffixes.replace(partial.map(|symptom| symptom.diagnosis.clone()));
 
-        // One failing suffix beside working ones counts only while clients use it, see `suffix_use`.
+        // A failing suffix on a server whose other suffixes work counts only while clients use it, see `suffix_use`.
         let matters = |it: &Symptom| !it.is_partial || self.failing_suffixes.is_in_use(&it.diagnosis, now);
         let earlier =
             previous.as_ref().map(|it| it.symptoms(others, has_lacked_entries, hides_entries)).unwrap_or_default();
@@ -396,8 +402,8 @@ impl AddressHealth {
         if let Some(checked) = self.last_checked().filter(|_| login.is_some()) {
             self.last_worked = checked;
         }
-        // If the last check got no answer, the server may have been filled since it denied its entries. It would then
-        // pass for one that hides them, and keep its clients if it is emptied again.
+        // If the last check got no answer, the server may have been populated since it reported its entries as missing.
+        // It would then be mistaken for a server that hides them, and would keep its clients if it is emptied again.
         let has_just_denied = self.last_checks.as_ref().is_some_and(|it| it.latest.seen.denies_something());
         if let Some((name, view)) = login.zip(self.answered_view()).filter(|_| has_just_denied && self.awaits_proof()) {
             self.proof = self.proof.after_login(name, view);
@@ -414,17 +420,19 @@ impl AddressHealth {
         }
     }
 
-    /// Returns true if it is sick only because it denies entries, which it may merely hide from the checks.
+    /// Returns true if the server is degraded only because it reports entries as missing, which it may merely hide from
+    /// the checks.
     pub fn may_hide_entries(&self) -> bool {
         self.sickness_by_checks() == Some(Sickness::Empty) && self.outage.is_none()
     }
 
-    /// Returns true if it may be in the middle of its first copy, so that one user's login says nothing about the others.
+    /// Returns true if the server may be in the middle of its initial replication, so that one user's login says
+    /// nothing about the others.
     pub fn may_be_partial_copy(&self) -> bool {
         self.may_be_partial_copy
     }
 
-    /// Returns true if it responds, and the entries that it lacks may only be hidden or unreplicated.
+    /// Returns true if the server responds, and the entries that it lacks may only be hidden or unreplicated.
     pub fn may_have_users(&self) -> bool {
         let may_work = self.outage.is_none() && self.read_fault.is_none();
         may_work && self.answered_view().is_some_and(|view| !view.is_certainly_empty())
@@ -433,9 +441,9 @@ impl AddressHealth {
     /// Returns the entries of which a client that has logged in as `name` must be able to read one, to show that the
     /// server is not empty.
     ///
-    /// Usually these are the base entries that the server denies. If it refuses the reader account, it is the client's
-    /// own entry instead: a new 389 DS shows its base entry to its administrator, although it has no accounts yet.
-    /// The same applies to a server that lacks only its `contextCSN`.
+    /// Usually these are the base entries that the server reports as missing. If it rejects the service account, it is
+    /// the client's own entry instead: a new 389 DS shows its base entry to its administrator, although it has no
+    /// accounts yet. The same applies to a server that lacks only its `contextCSN`.
     pub fn entries_to_prove(&self, name: &[u8]) -> Vec<String> {
         // Not `self.view()`, which is `None` after a failed check: the login may have waited through a pause of the
         // server.
@@ -454,8 +462,8 @@ impl AddressHealth {
         self.check_diagnosis.take_if(|diagnosis| matches!(diagnosis.sickness, Sickness::Empty | Sickness::Incomplete));
     }
 
-    /// Ends the sicknesses whose time is over. Returns the failed binds that must be withdrawn from the negative cache,
-    /// because the server has turned out to have refused them without having its entries. Each is returned once.
+    /// Ends the degraded states that have expired. Returns the failed binds that must be withdrawn from the negative
+    /// cache, because the server turned out to lack its entries when it rejected them. Each is returned once.
     pub fn sweep(
         &mut self,
         is_distrusted: bool,
@@ -466,9 +474,9 @@ impl AddressHealth {
         if !self.lacks_entries() {
             return self.withdrawal.take_due();
         }
-        // While no server is healthy, the empty one may still get the binds. If we withdrew Alice's failure now, it
-        // would refuse her again, and each repeated failure is remembered for longer. So wait until another server can
-        // take her.
+        // While no server is healthy, the empty one may still get the binds. If a failure were withdrawn now, that
+        // server would reject the password again, and each repeated failure is cached for longer. So wait until another
+        // server can take the bind.
         if !is_any_healthy {
             return None;
         }

@@ -1,4 +1,4 @@
-//! What a session does about its connection to an address that is down or sick.
+//! What a session does about its connection to an address that is down or degraded.
 
 use bindproxy_core::time::ProcessTick;
 
@@ -11,13 +11,13 @@ use crate::config::HealthCheck;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Advice {
     Stay,
-    /// Give it up once its requests are answered.
+    /// Release the connection once its requests are answered.
     Leave,
-    /// Give it up now, because no answer will come.
+    /// Drop the connection now, because no answer will come.
     CutOff,
 }
 
-/// A connection that a session has, and the state of everything else.
+/// The facts about a session's connection and the other servers on which the advice depends.
 #[derive(Clone, Copy, Debug)]
 pub struct Situation {
     pub opened: ProcessTick,
@@ -29,7 +29,7 @@ pub struct Situation {
 }
 
 impl Advice {
-    /// A removed server gets no health checks. If it freezes, only its silence shows that a request waits in vain.
+    /// A removed server gets no health checks. If it freezes, only its silence shows that a request will get no answer.
     pub fn at_removed_server(silent_since: ProcessTick, policy: &HealthCheck, now: ProcessTick) -> Self {
         if now.since(silent_since) >= time_until_down(policy) { Self::CutOff } else { Self::Leave }
     }
@@ -68,8 +68,8 @@ impl AddressHealth {
             // it stays until one of its requests fails. A newer connection may lead to an empty database, whose
             // searches find nothing.
             Sickness::Empty | Sickness::Incomplete if opened >= last_checks.changed_after => Advice::Leave,
-            // An older connection, see above, or a sickness that only concerns binds. Disconnecting a client that is
-            // already logged in would interrupt work that succeeds.
+            // The connection is older than the change (see above), or the degradation affects only binds. Disconnecting
+            // a client that is already logged in would interrupt work that succeeds.
             Sickness::Empty
             | Sickness::Incomplete
             | Sickness::BindsFail(_)

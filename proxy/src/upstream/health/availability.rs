@@ -6,8 +6,8 @@ use bindproxy_core::time::ProcessTick;
 
 use crate::config::HealthCheck;
 
-/// Where nothing else would notice in time that a server is back, one client in this time may try it. Only that client
-/// waits for a server that is still dead, and not all of them.
+/// If nothing else would notice in time that a server is back, one client per interval may try it. Then only that
+/// client waits for a server that is still down, instead of all clients.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,10 +28,10 @@ pub enum ProbeResult {
     Serves,
     /// No directory, or one that does not work.
     Fails,
-    /// A server that is down at once, without waiting for the threshold. It is a directory that would run the clients'
-    /// requests as the proxy's own account, or a relay's target that lets every client wait until the timeout.
+    /// A server that is marked down at once, without waiting for the threshold. It is a directory that would run the
+    /// clients' requests as the proxy's own account, or a relay's target that lets every client wait until the timeout.
     Harmful,
-    /// This proxy itself.
+    /// The upstream leads back to this proxy.
     LeadsBack,
 }
 
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn an_upstream_that_leads_back_is_down_at_once_and_until_a_directory_answers() {
+    fn an_upstream_that_loops_back_to_the_proxy_is_down_at_once_until_a_directory_answers() {
         let policy = HealthCheck::default();
         let mut health = Availability::default();
         assert_eq!(health.record(ProbeResult::LeadsBack, &policy), Some(Transition::Down));
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn one_client_a_second_probes_a_dead_upstream() {
+    fn one_client_per_second_may_probe_an_upstream_that_is_down() {
         let mut health = Availability::default();
         assert!(health.may_probe(ProcessTick(5_000)));
         assert!(!health.may_probe(ProcessTick(5_999)));

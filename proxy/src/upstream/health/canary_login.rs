@@ -1,10 +1,11 @@
-//! Decides when a writer's login is sent to a primary that looks empty, as a *canary login*.
+//! Decides when the login of a client that needs to write (a writer) is sent to a primary that looks empty, as a
+//! *canary login*.
 //!
 //! An empty slapd and one that hides its entries from anonymous clients give a health check the same answer. Only a
 //! login can tell them apart, but a server that is skipped gets none, and a healthy primary would stay out of use for
-//! ever. Sending it somebody's login now and then would refuse a right password whenever it really is empty. So the
-//! canary login is risked only for a client that cannot work anyway, because the standby has refused its write, or
-//! because logins have failed at all other servers for longer than a pause lasts.
+//! ever. Sending it an arbitrary user's login now and then would reject a correct password whenever it really is empty.
+//! So the canary login is risked only for a client that cannot work anyway, because the standby has rejected its write,
+//! or because logins have failed at all other servers for longer than a server could merely be pausing.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -14,8 +15,8 @@ use bindproxy_core::time::ProcessTick;
 use super::failed_logins::LoginHash;
 use crate::upstream::select::affinity::NameHash;
 
-/// The pause after a canary login has failed, which doubles with each one. At a server that is really empty, each one
-/// fails a login that the standby would have accepted.
+/// The backoff after a failed canary login, which doubles with each failure. At a server that is really empty, each
+/// canary fails a login that the standby would have accepted.
 const FIRST_BACKOFF: Duration = Duration::from_secs(60);
 const MAX_BACKOFF: Duration = Duration::from_secs(3_600);
 const MAX_WRITERS: usize = 16;
@@ -29,12 +30,14 @@ pub struct CanaryLogins {
     last_failure: Option<(ProcessTick, Duration)>,
     /// When any test of the server has last failed.
     last_failed_test: Option<ProcessTick>,
-    /// These logins do not test the server again. The negative cache does not keep every rejection.
+    /// Logins that the server has rejected, which are not used to test it again. They are listed here because the
+    /// negative cache does not keep every rejection.
     rejected: VecDeque<LoginHash>,
 }
 
 impl CanaryLogins {
-    /// Notes a writer that a standby has refused. Returns false while the last failed canary login is too recent.
+    /// Chooses a client whose write a standby has rejected as a canary. Returns false while the last failed canary
+    /// login is too recent.
     pub fn choose(&mut self, writer: NameHash, now: ProcessTick) -> bool {
         let is_due = self.is_due(now);
         if is_due && !self.writers.contains(&writer) {
@@ -59,7 +62,8 @@ impl CanaryLogins {
         self.rejected.push_front(login);
     }
 
-    /// Notes that the server has answered a canary login, and still looks empty. Those that fail together count as one.
+    /// Notes that the server has answered a canary login, and still looks empty. Canary logins that fail together count
+    /// as one.
     pub fn fail(&mut self, now: ProcessTick) {
         self.writers.clear();
         self.note_failed_test(now);
@@ -89,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_login_of_a_refused_writer_is_the_canary_and_each_pause_is_twice_as_long_up_to_an_hour() {
+    fn a_rejected_writer_gets_one_canary_login_and_the_backoff_doubles_up_to_an_hour() {
         let (mut canaries, [writer, reader]) =
             (CanaryLogins::default(), [b"writer", b"reader"].map(|it| NameHash::of(it)));
         let mut minutes = Vec::new();
@@ -107,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn writers_stay_chosen_until_a_canary_login_has_failed() {
+    fn writers_remain_canaries_until_a_canary_login_has_failed() {
         let (mut canaries, now) = (CanaryLogins::default(), ProcessTick(0));
         let [first, second, third] = [b"1", b"2", b"3"].map(|it| NameHash::of(it));
         assert!([first, second, third].iter().all(|writer| canaries.choose(*writer, now)));

@@ -1,8 +1,8 @@
 //! Decides whether a server that answers can log people in, by comparing what it shows with what the others show.
 //!
 //! Many directories hide their entries from anonymous clients, and answer `noSuchObject` exactly as an empty replica
-//! does. If that alone made a server sick, all servers of such a site would be. So a denied entry counts only if
-//! another server shows it.
+//! does. If that alone made a server degraded, all servers of such a site would be. So an entry that is reported as
+//! missing counts only if another server shows it.
 
 use super::sickness::{Diagnosis, Sickness};
 use super::view::{BaseAnswer, Bases, BindAnswer, ReaderView, View, answer_for};
@@ -22,7 +22,8 @@ impl From<Sickness> for Symptom {
 }
 
 impl View {
-    /// Returns why this server cannot replace the `working` ones. A symptom that they have too is how the site is set up.
+    /// Returns why this server cannot replace the `working` ones. A symptom that they share is normal for the site, and
+    /// does not count.
     pub fn obstacle_to_replacing(&self, working: &[&Self]) -> Option<Diagnosis> {
         let usual: Vec<Symptom> = working.iter().flat_map(|view| view.symptoms(&[], false)).collect();
         let mut symptoms = self.symptoms(working, false).into_iter().filter(|symptom| !symptom.is_partial);
@@ -30,10 +31,10 @@ impl View {
     }
 
     /// Returns what is wrong with this server. `others` are the views of the other servers at this moment.
-    /// `hides_entries` is true if logins have shown that this server has the entries that it denies.
+    /// `hides_entries` is true if logins have shown that this server has the entries that it reports as missing.
     ///
-    /// Only answers to the same identity are compared. The reader account sees more than an anonymous client, so a
-    /// server that was read anonymously would look empty beside one that was read as the reader account.
+    /// Only answers to the same identity are compared. The service account sees more than an anonymous client, so a
+    /// server that was read anonymously would look empty compared with one that was read as the service account.
     pub(super) fn symptoms(&self, others: &[&Self], hides_entries: bool) -> Vec<Symptom> {
         if self.is_unsynchronized {
             return vec![Sickness::NotSynchronized.into()];
@@ -41,7 +42,7 @@ impl View {
         let mut as_reader = others.iter().filter_map(|other| other.as_reader());
         let mut symptoms = match &self.reader {
             ReaderView::LoggedIn(own) => self.symptoms_of_bases(own, as_reader, hides_entries),
-            // If every server refuses the reader account, the configuration is wrong and no server is to blame.
+            // If every server rejects the service account, the configuration is wrong and no server is to blame.
             ReaderView::Missing if !hides_entries && as_reader.next().is_some() => vec![Sickness::Empty.into()],
             ReaderView::Missing | ReaderView::Unknown | ReaderView::Unanswered => {
                 self.symptoms_of_bases(&self.anonymous, others.iter().map(|other| &other.anonymous), hides_entries)
@@ -59,8 +60,8 @@ impl View {
     /// Returns true if this server answers the trial bind properly, and so shows that the error of `beside` is not
     /// usual.
     ///
-    /// It must have no fewer entries than `beside`. An empty replica refuses the invented name with a plain 49,
-    /// whatever the directory normally does, and would make the filled server look like the broken one.
+    /// This server must have no fewer entries than `beside`. An empty replica rejects the invented name with a plain
+    /// 49, whatever the directory normally does, and would make the populated server look like the broken one.
     fn checks_binds(&self, beside: &Self) -> bool {
         self.bind_answer == Some(BindAnswer::Checked) && !beside.has_more_than(self)
     }
@@ -80,7 +81,7 @@ impl View {
             let mut elsewhere = others.clone().filter_map(|other| answer_for(other, base));
             let works_elsewhere = elsewhere.clone().any(BaseAnswer::proves_entry);
             // A suffix that fails at every server while another one works, such as a database that only refers
-            // elsewhere, is how the site is set up. It counts only if it works at another server, or if nothing works
+            // elsewhere, is normal for the site. It counts only if it works at another server, or if nothing works
             // here.
             let sickness = match *answer {
                 BaseAnswer::Fails(code) => (works_elsewhere || !is_any_working).then_some(Sickness::BaseFails(code)),
@@ -99,8 +100,9 @@ impl View {
                 | BaseAnswer::Forbidden
                 | BaseAnswer::Unknown => None,
             };
-            // A suffix that every server denies is most likely hidden, and may well be the one with the people. So it
-            // counts as working, or an unused empty database beside it would take the whole server out of use.
+            // A suffix that every server reports as missing is most likely hidden, and may well be the one that holds
+            // the users. So it counts as working. Otherwise an unused empty database on the same server would take the
+            // whole server out of use.
             has_healthy_base |= sickness.is_none() && (works(*answer) || *answer == BaseAnswer::Missing);
             found.extend(sickness.map(|sickness| Diagnosis { sickness, base: Some(base.clone()) }));
         }
@@ -134,7 +136,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_bad_answer_for_a_base_makes_a_server_sick_if_another_does_better_or_nothing_works() {
+    fn a_failing_base_degrades_a_server_if_it_works_elsewhere_or_no_base_works() {
         let table: [(&[BaseAnswer], &[BaseAnswer], Option<Sickness>); 19] = [
             (&[Dropped], &[Entry], Some(Sickness::Disconnects)),
             (&[Dropped], &[Dropped], None),
@@ -162,7 +164,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_symptom_is_partial_beside_a_healthy_suffix_unless_the_bases_are_configured() {
+    fn a_symptom_is_partial_if_another_suffix_works_unless_the_bases_are_configured() {
         let is_partial = |own: View, hides_entries| {
             let symptoms = own.symptoms(&[&view(&[Synchronized, Synchronized])], hides_entries);
             symptoms.iter().map(|symptom| symptom.is_partial).collect::<Vec<_>>()
@@ -175,7 +177,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn an_error_for_a_bind_counts_only_beside_a_filled_server_that_checks_it() {
+    fn a_bind_error_counts_only_if_a_populated_server_checks_the_same_bind() {
         let binding = |base, code: Option<u32>| View { bind_answer: code.map(BindAnswer::of), ..view(&[base]) };
         let others = [(Entry, Some(49)), (Entry, Some(53)), (Entry, None), (Missing, Some(49))];
         let found = others.map(|(base, code)| binding(Entry, Some(53)).sickness(&[&binding(base, code)]));
@@ -196,7 +198,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_server_has_more_when_its_base_entry_or_the_end_of_its_copy_appears() {
+    fn a_view_has_more_entries_when_the_base_entry_or_its_context_csn_appears() {
         let gains = |before, now| view(&[now]).has_more_than(&view(&[before]));
         let promoted = View { is_unsynchronized: true, ..View::default() };
         assert_eq!(promoted.sickness(&[]), Some(Sickness::NotSynchronized));

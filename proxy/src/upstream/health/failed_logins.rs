@@ -1,11 +1,12 @@
 //! Decides whether logins fail because of their server, or because of their passwords.
 //!
-//! A server whose password backend is down refuses passwords that were right a moment ago. But so does a healthy one, when
-//! three people have changed their passwords elsewhere and their phones send the old ones. Likewise, a backend that hangs
-//! looks like three people who ignore their second factor, and a read-only domain controller that is cut off answers "no
-//! logon server" just as all controllers do for a trusted domain that is down. Skipping a healthy primary for that would send
-//! everybody's writes to a read-only standby. So only the logins that have failed go to another server when their clients
-//! repeat them (a *redispatch*). The first server is ejected as sick only if the other one accepts such a login.
+//! A server whose password backend is down rejects passwords that were correct a moment ago. But so does a healthy one,
+//! when three people have changed their passwords elsewhere and their phones send the old ones. Likewise, a backend
+//! that hangs looks like three people who ignore their second factor, and a read-only domain controller that is cut off
+//! answers "no logon server" just as all controllers do for a trusted domain that is down. Skipping a healthy primary
+//! for that would send everybody's writes to a read-only standby. So only the logins that have failed go to another
+//! server when their clients repeat them (a *redispatch*). The first server is ejected as degraded only if the other
+//! one accepts such a login.
 
 use std::collections::VecDeque;
 use std::mem::discriminant;
@@ -19,7 +20,7 @@ use crate::codec::code;
 use crate::config::HealthCheck;
 
 const MAX_TRACKED_LOGINS: usize = 64;
-/// So many answers "no logon server" start the redispatching. They need not come in a row, because a controller that is
+/// This many "no logon server" answers start redispatching. They need not be consecutive, because a controller that is
 /// cut off still accepts the passwords that it has cached.
 const MIN_UNCHECKED_LOGINS: u32 = 3;
 /// A failure is forgotten after this time unless many logins are failing. Alice's old password from this morning is no
@@ -54,9 +55,9 @@ pub(super) struct FailedLogins {
     logins: VecDeque<FailedLogin>,
     timeouts_in_a_row: u32,
     has_many_timeouts: bool,
-    /// The answers "no logon server" since none of them was last remembered.
+    /// The number of "no logon server" answers since the last time that no such failure was on record.
     unchecked_logins: u32,
-    /// True while the server refuses the good passwords of many names, as the negative cache counts them.
+    /// True while the server rejects the known-good passwords of many names, as counted by the negative cache.
     is_distrusted: bool,
     ejection: Option<Ejection>,
 }
@@ -64,8 +65,8 @@ pub(super) struct FailedLogins {
 #[derive(Clone, Copy, Debug)]
 struct FailedLogin {
     login: LoginHash,
-    /// The sickness that the server has if this failure was its fault. `None` if the login fails at another server too,
-    /// so that it is not evidence against this one.
+    /// The kind of degradation that the server has if this failure was its fault. `None` if the login fails at another
+    /// server too, so that it is not evidence against this one.
     symptom: Option<Sickness>,
     at: ProcessTick,
 }
@@ -87,7 +88,7 @@ impl FailedLogins {
         self.timeouts_in_a_row > 0
     }
 
-    /// Returns true if it matters how logins end at other servers.
+    /// Returns true if so many logins fail here that their results at other servers matter.
     pub(super) fn has_many(&self) -> bool {
         self.is_distrusted || self.has_many_timeouts || self.is_frequent(Sickness::NoLogonServer)
     }
@@ -147,8 +148,8 @@ impl FailedLogins {
             .ejection
             .filter(|it| self.is_frequent(it.sickness) && now.since(it.at) < EJECTION_TIME + PROBATION_TIME)
             .map(|it| Ejection { is_on_probation: now.since(it.at) >= EJECTION_TIME, ..it });
-        // A sick server is tried after those that are down. If the writable controller is behind the same broken link,
-        // everybody in the branch office would wait for it, although this one has most of their passwords cached.
+        // A degraded server is tried after those that are down. If the writable controller is behind the same broken
+        // link, everybody in the branch office would wait for it, although this one has most of their passwords cached.
         self.ejection.take_if(|it| it.sickness == Sickness::NoLogonServer && !is_any_healthy);
         let mut symptoms = self.logins.iter().filter_map(|it| it.symptom).chain(self.ejection.map(|it| it.sickness));
         if !symptoms.any(|symptom| symptom == Sickness::NoLogonServer) {
@@ -183,7 +184,8 @@ impl FailedLogins {
         self.logins.push_front(failed);
     }
 
-    /// Returns the sickness that this login would prove if another server accepted it. One failure alone proves none.
+    /// Returns the degradation that this login would prove if another server accepted it. One failure alone proves
+    /// none.
     fn suspected_sickness(&self, login: LoginHash) -> Option<Sickness> {
         self.logins.iter().find(|it| it.login == login)?.symptom.filter(|symptom| self.is_frequent(*symptom))
     }
@@ -217,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn old_passwords_are_redispatched_once_and_make_no_server_sick() {
+    fn old_passwords_are_redispatched_once_and_do_not_degrade_any_server() {
         let mut failed = after_three_refusals();
         assert_eq!(LOGINS.map(|login| failed.needs_redispatch(login)), [true, true, true, false]);
         failed.accepted_elsewhere(LOGINS[3], second(10));
@@ -227,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lone_refusal_is_forgotten_after_a_minute_and_one_of_many_is_kept_for_its_redispatch() {
+    fn a_single_rejection_expires_after_a_minute_but_many_are_kept_for_redispatch() {
         let mut failed = FailedLogins::default();
         failed.refused_good_password(LOGINS[0], false, second(0));
         failed.sweep(false, true, second(60));
@@ -237,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_that_another_server_accepts_makes_the_first_sick_for_a_minute() {
+    fn a_login_accepted_by_another_server_degrades_the_first_server_for_a_minute() {
         let mut failed = after_three_refusals();
         failed.accepted_elsewhere(LOGINS[0], second(10));
         let sickness = [69, 70].map(|now| {
@@ -249,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn on_probation_one_failure_is_enough_unless_it_is_known_to_fail_everywhere() {
+    fn on_probation_one_failed_login_ejects_the_server_unless_it_fails_everywhere() {
         for (login, now, is_sick) in [(LOGINS[1], 99, true), (LOGINS[1], 100, false), (LOGINS[3], 99, false)] {
             let mut failed = after_three_refusals();
             failed.accepted_elsewhere(LOGINS[0], second(10));
@@ -261,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn timeouts_in_a_row_are_redispatched_until_the_server_answers_a_bind() {
+    fn logins_that_time_out_in_a_row_are_redispatched_until_the_server_answers_a_bind() {
         let (mut failed, policy, limit) = (FailedLogins::default(), HealthCheck::default(), Duration::from_secs(10));
         let redispatched = [0, 1, 2].map(|number| {
             failed.timed_out(LOGINS[number], limit, &policy, second(0));
@@ -275,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn a_controller_without_a_logon_server_is_sick_only_while_a_healthy_one_does_better() {
+    fn a_controller_without_a_logon_server_is_degraded_only_while_a_healthy_one_succeeds() {
         let mut failed = FailedLogins::default();
         let redispatched = [0, 0, 1].map(|number| {
             failed.answered();

@@ -15,7 +15,8 @@ pub(super) struct LastChecks {
     pub(super) previous: Option<Check>,
     /// When the latest check began.
     pub(super) at: ProcessTick,
-    /// When the last check began that saw other entries than the latest one does. The change came after that.
+    /// The start of the last check that saw different entries than the latest check. The entries changed after that
+    /// time.
     pub(super) changed_after: ProcessTick,
 }
 
@@ -28,7 +29,7 @@ pub(super) struct Check {
     is_reader_outdated: bool,
 }
 
-/// What an address shows to those that are compared with it.
+/// The views of one address that other addresses are compared with.
 #[derive(Debug)]
 pub struct ComparedViews {
     /// `None` if its last check is too old.
@@ -52,7 +53,7 @@ impl LastChecks {
         Self { latest: Check { seen, answered, is_reader_outdated }, previous: Some(before.latest), at, changed_after }
     }
 
-    /// Returns true if both of the last two checks have seen this.
+    /// Returns true if `holds` is true for the views of both of the last two checks.
     pub(super) fn both(&self, holds: fn(&View) -> bool) -> bool {
         holds(&self.latest.seen) && self.previous.as_ref().is_some_and(|previous| holds(&previous.seen))
     }

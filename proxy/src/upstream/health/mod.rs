@@ -5,18 +5,18 @@
 //! A server is in one of three states:
 //! - *healthy*: it gets clients.
 //! - *down*: connections or health checks fail.
-//! - *sick*: it answers, but cannot log people in. A replica that was rebuilt and is still empty is the usual case. It
-//!   refuses every right password with 49, so it is tried last, even after the servers that are down.
+//! - *degraded*: it answers, but cannot log people in. A replica that was rebuilt and is still empty is the usual case.
+//!   It rejects every correct password with 49, so it is tried last, even after the servers that are down.
 //!
-//! The rules keep two promises that pull in opposite directions. While one server is healthy, every client is served
-//! again within 30 s. And failover must not make a request fail that would succeed without the proxy. Taking a working
-//! primary out of use breaks the second one, because its standby is often read-only and refuses every write. That is
-//! why most rules here ask for confirmation, or for a comparison with another server.
+//! The rules give two guarantees that conflict. While one server is healthy, every client is served again within 30 s.
+//! And failover must not make a request fail that would succeed without the proxy. Taking a working primary out of use
+//! breaks the second one, because its standby is often read-only and refuses every write. That is why most rules here
+//! ask for confirmation, or for a comparison with another server.
 //!
 //! There are two levels, because a host name may stand for several machines. Each [`address`] takes the observations,
-//! and is in an [`outage`], has a [`sickness`], or is healthy. A sickness shows in the [`comparison`] with other
-//! servers, or in [`failed_logins`]. A [`server`] is down when no address can be reached ([`availability`]), and sick
-//! when none is healthy.
+//! and is in an [`outage`], is degraded ([`sickness`]), or is healthy. Degradation shows in the [`comparison`] with
+//! other servers, or in [`failed_logins`]. A [`server`] is down when no address can be reached ([`availability`]), and
+//! degraded when none is healthy.
 
 pub(crate) mod address;
 pub(crate) mod advice;

@@ -27,7 +27,7 @@ pub enum Failure {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Outage {
     pub(super) since: ProcessTick,
-    /// When the oldest request or connection attempt began that is known to have got no answer.
+    /// The start of the oldest request or connection attempt that is known to be unanswered.
     pub(super) unanswered_since: ProcessTick,
     failures: u32,
     pub(super) last: Failure,
@@ -54,7 +54,7 @@ impl Outage {
         Self { failures, last: failure, is_down: failures >= policy.failure_threshold, ..outage }
     }
 
-    /// Returns true if connections time out, and the last answer is longer ago than a pause lasts.
+    /// Returns true if connections time out, and the last answer is too old for the server to be merely pausing.
     pub(super) fn is_long_silence(self, last_answer: ProcessTick, now: ProcessTick) -> bool {
         self.last == Failure::Timeout && now.since(last_answer) >= MAX_SERVER_PAUSE
     }

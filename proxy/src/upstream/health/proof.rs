@@ -1,4 +1,4 @@
-//! The proof that a server has the entries that it denies to the health check.
+//! The proof that a server has the entries that it reports as missing to the health check.
 //!
 //! An empty slapd and one whose access rules hide its entries give the check the same answer. Without a way to tell
 //! them apart, a primary with stricter rules than its standby would be skipped for ever. Logins tell them apart: nobody
@@ -34,10 +34,10 @@ impl Proof {
 
     /// Returns the proof after a check.
     ///
-    /// It ends when the server denies nothing any more, so that it cannot excuse a later loss of the entries. It also
-    /// ends when the server begins to refuse the reader account: that is what a rebuilt server looks like, whatever it
-    /// has hidden before. A read that gets no answer shows neither. If that ended the proof, one busy moment would have
-    /// the primary skipped until the standby refuses a write.
+    /// The proof ends when the server no longer reports any entry as missing, so that it cannot mask a later loss of
+    /// the entries. It also ends when the server begins to reject the service account: that is what a rebuilt server
+    /// looks like, whatever it has hidden before. An unanswered read shows neither. If such a read ended the proof, one
+    /// busy moment would cause the primary to be skipped until the standby rejects a write.
     pub(super) fn after_check(self, before: Option<&View>, view: &View) -> Self {
         let had_reader = before.is_some_and(|before| before.reader != ReaderView::Missing);
         let has_lost_reader = had_reader && view.reader == ReaderView::Missing;
@@ -47,17 +47,17 @@ impl Proof {
 
     /// Returns the proof after a restart.
     ///
-    /// It usually stays, because access rules outlast a restart. A primary that had to prove itself anew would be
-    /// skipped after each restart, until the standby had refused somebody's write. The exception is a server that
-    /// refuses the reader account. That refusal is the very sign of a rebuilt server, so the checks could not see it if
-    /// this one came back empty.
+    /// The proof usually stays, because access rules outlast a restart. A primary that had to prove itself again would
+    /// be skipped after each restart, until the standby had rejected a client's write. The exception is a server that
+    /// rejects the service account. That rejection is the sign of a rebuilt server, so the checks could not notice if
+    /// this server came back empty.
     pub(super) fn after_restart(self, last: Option<&View>) -> Self {
         if last.is_some_and(|view| view.reader == ReaderView::Missing) { Self::None } else { self }
     }
 }
 
-/// Returns true if this login proves nothing. If a server shows `dc=staff` and denies `dc=students`, logins of staff do
-/// not show that it has the students.
+/// Returns true if this login proves nothing. If a server shows `dc=staff` and reports `dc=students` as missing, logins
+/// of staff do not show that it has the students.
 fn is_below_other_suffix(name: &[u8], view: &View) -> bool {
     let Some(name) = Dn::parse(name).filter(|_| view.reader != ReaderView::Missing) else { return false };
     let holds_name = |base: &String| Dn::parse(base).is_some_and(|base| name.is_within(&base));

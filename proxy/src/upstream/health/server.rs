@@ -22,20 +22,20 @@ pub struct Fault {
     pub reason: UpstreamReason,
     /// The full text, for the log and the API with a token. It may quote the directory.
     pub detail: String,
-    /// The text for readers without a token. It never quotes the directory, whose messages may contain user names.
+    /// The text for API clients without a token. It never quotes the directory, whose messages may contain user names.
     pub public_text: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum State {
     Healthy,
-    /// It answers, but is used only while no other server is healthy.
+    /// The server answers, but is used only while no other server is healthy.
     Sick(Diagnosis),
     Down(Fault),
 }
 
-/// What the addresses of this server need to be told about the clients of all servers. Usually that is nothing, and
-/// requests skip the reporting.
+/// Which client activity at any server must be reported to the addresses of this server. Usually none is, and requests
+/// skip the reporting.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Watches {
     /// Many logins fail here, so it matters how they end at other servers.
@@ -75,11 +75,11 @@ impl ServerHealth {
         transition
     }
 
-    /// Updates the sickness from the health of the addresses. The server is sick if one of them is, and none is known
-    /// to be healthy.
+    /// Updates the degraded state from the health of the addresses. The server is degraded if one of them is, and none
+    /// is known to be healthy.
     ///
-    /// One empty machine behind a name with several addresses does not make the server sick, because connections go to
-    /// the others. But an address that has never answered is no such alternative.
+    /// One empty machine behind a name with several addresses does not make the server degraded, because connections go
+    /// to the others. But an address that has never answered is no such alternative.
     pub fn update_from_addresses(&mut self, addresses: impl Iterator<Item = impl Deref<Target = AddressHealth>>) {
         let (mut sickness, mut is_any_healthy, mut watches) = (None, false, Watches::default());
         for address in addresses {
@@ -100,7 +100,8 @@ impl ServerHealth {
         self.last_write_refused_elsewhere = Some(now);
     }
 
-    /// Returns true if it is down, and a standby has lately refused a write that it would have taken.
+    /// Returns true if the server is down, and a standby has recently rejected a write that this server would have
+    /// accepted.
     pub fn is_awaited_by_writers(&self, now: ProcessTick) -> bool {
         !self.is_up() && self.last_write_refused_elsewhere.is_some_and(|at| now.since(at) < URGENT_CHECKS_DURATION)
     }
@@ -117,17 +118,18 @@ impl ServerHealth {
         self.availability.is_up()
     }
 
-    /// Returns true if it has ever passed a check. Until then it is up only because every server starts so.
+    /// Returns true if the server has ever passed a check. Until then it counts as up only because that is the initial
+    /// state.
     pub fn has_served(&self) -> bool {
         self.has_served
     }
 
-    /// Returns true if its addresses make it sick, whether it counts as up or not.
+    /// Returns true if the server's addresses make it degraded, whether it counts as up or not.
     pub fn is_sick(&self) -> bool {
         self.sickness.is_some()
     }
 
-    /// Returns true if it is down, or has failed since it last answered a check.
+    /// Returns true if the server is down, or has failed since it last answered a check.
     pub fn has_recent_failure(&self) -> bool {
         self.availability.has_recent_failure()
     }

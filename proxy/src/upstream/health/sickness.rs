@@ -9,25 +9,25 @@ use bindproxy_terminal::safe;
 /// The reason why a server that answers is used only while no other is healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sickness {
-    /// It answers for its base entry with this result code.
+    /// The server answers a read of its base entry with this result code.
     BaseFails(u32),
-    /// It does not answer for its base entry within this time.
+    /// The server does not answer a read of its base entry within this time.
     BaseUnanswered(Duration),
-    /// It is a domain controller whose rootDSE says `isSynchronized: FALSE`.
+    /// The server is a domain controller whose rootDSE says `isSynchronized: FALSE`.
     NotSynchronized,
-    /// It denies a base entry or the reader account.
+    /// The server reports a base entry as missing, or rejects the service account.
     Empty,
-    /// It is an OpenLDAP replica that has its base entry, but not yet the `contextCSN` of a complete copy.
+    /// The server is an OpenLDAP replica that has its base entry, but not yet the `contextCSN` of a complete copy.
     Incomplete,
-    /// It answers binds below its base with this result code.
+    /// The server answers binds below its base with this result code.
     BindsFail(u32),
-    /// It does not answer binds within this time.
+    /// The server does not answer binds within this time.
     BindsUnanswered(Duration),
-    /// It closes the connection at a bind, or at the read of its base entry.
+    /// The server closes the connection at a bind, or at the read of its base entry.
     Disconnects,
-    /// It refuses many passwords that were right, and another server has accepted one of them.
+    /// The server rejects many known-good passwords, and another server has accepted one of them.
     RefusesGoodPasswords,
-    /// It is a domain controller that cannot reach the one that would check a password.
+    /// The server is a domain controller that cannot reach the one that would check a password.
     NoLogonServer,
 }
 
@@ -47,11 +47,11 @@ impl Sickness {
     }
 }
 
-/// A sickness, with the base entry at which it has shown.
+/// The reason why a server is degraded, with the base entry at which it was observed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnosis {
     pub sickness: Sickness,
-    /// `None` if it has shown in the rootDSE or at a bind.
+    /// `None` if the problem was observed in the rootDSE or at a bind.
     pub base: Option<String>,
 }
 

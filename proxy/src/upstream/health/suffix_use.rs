@@ -1,9 +1,9 @@
 //! Finds out whether clients use a suffix that fails at a server whose other suffixes work.
 //!
 //! Many servers list a database that nobody uses, such as the one that the package has set up. If that is empty at the
-//! primary and filled at the standby, the primary is still the right server for everybody, and skipping it would send
-//! all writes to the standby. So such a suffix makes a server sick only while clients bind below it. A search is
-//! not enough, or a monitor that reads every suffix would keep the primary out of use.
+//! primary and populated at the standby, the primary is still the right server for everybody, and skipping it would
+//! send all writes to the standby. So such a suffix makes a server degraded only while clients bind below it. A search
+//! is not enough, or a monitor that reads every suffix would keep the primary out of use.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use bindproxy_core::time::ProcessTick;
 use super::sickness::Diagnosis;
 use crate::codec::dn::Dn;
 
-/// How long a suffix counts as used after a bind. A single one must not take the primary out of use for good.
+/// How long a suffix counts as used after a bind. A single bind must not take the primary out of use permanently.
 const IN_USE_DURATION: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
@@ -25,7 +25,7 @@ struct FailingSuffix {
 }
 
 impl FailingSuffixes {
-    /// Takes the suffixes that fail now.
+    /// Replaces the list with the suffixes that fail now.
     pub(super) fn replace(&mut self, failing: impl Iterator<Item = Diagnosis>) {
         let with_use = |diagnosis| FailingSuffix { last_request: self.last_request(&diagnosis), diagnosis };
         self.0 = failing.map(with_use).collect();

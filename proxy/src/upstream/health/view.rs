@@ -23,10 +23,10 @@ pub enum BaseAnswer {
     Missing,
     /// A result that no working database gives, see [`is_server_fault`].
     Fails(u32),
-    /// An internal error. Some healthy servers always answer anonymous clients so, so it counts only beside a server
-    /// that shows the entry.
+    /// An internal error. Some healthy servers always give anonymous clients this answer, so it counts only if another
+    /// server shows the entry.
     Errs(u32),
-    /// The server closed the connection. This too counts only beside a server that shows the entry.
+    /// The server closed the connection. This too counts only if another server shows the entry.
     Dropped,
     Unanswered(Duration),
     /// A refusal that says nothing about the entry.
@@ -38,16 +38,16 @@ pub enum BaseAnswer {
 pub enum BindAnswer {
     /// The server has checked the name and the password, whether it accepts them or not.
     Checked,
-    /// No working server answers so, so this counts without a comparison.
+    /// No working server gives this answer, so it counts without a comparison.
     Fails(Sickness),
-    /// Some working servers answer every unknown name so, so this counts only beside a server that does not.
+    /// Some working servers give this answer for every unknown name, so it counts only if another server does not.
     Errs(Sickness),
 }
 
 /// The answers of one server to one identity, by base in lower case.
 pub type Bases = Vec<(String, BaseAnswer)>;
 
-/// What the server shows to the reader account.
+/// What the server shows to the service account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ReaderView {
     /// There is no service account, or its password is rejected.
@@ -55,9 +55,9 @@ pub enum ReaderView {
     Unknown,
     /// The login got no answer, or could not be sent during this check.
     Unanswered,
-    /// The server refuses it, and may not have it.
+    /// The server rejects the service account, and may not have its entry.
     Missing,
-    /// The answers for the base entries after its login.
+    /// The answers for the base entries after the service account has logged in.
     LoggedIn(Bases),
 }
 
@@ -152,8 +152,8 @@ impl View {
         Self { anonymous, reader, ..*self }
     }
 
-    /// Returns true if the server may still be receiving its copy. A base entry without a `contextCSN` does not rule
-    /// that out, because it is the first entry that a new replica gets.
+    /// Returns true if the server may still be receiving its initial replication. A base entry without a `contextCSN`
+    /// does not rule that out, because it is the first entry that a new replica gets.
     pub fn may_be_incomplete(&self) -> bool {
         let mut answers = self.bases();
         self.is_unsynchronized
@@ -172,7 +172,8 @@ impl View {
         answers.any(|(_, it)| matches!(it, BaseAnswer::Synchronized | BaseAnswer::Unsynchronized))
     }
 
-    /// Returns true if the server denies a base entry or the reader account, as an empty one would.
+    /// Returns true if the server reports a base entry as missing or rejects the service account, as an empty server
+    /// would.
     pub fn denies_something(&self) -> bool {
         self.reader == ReaderView::Missing || self.missing_bases().next().is_some()
     }
@@ -186,7 +187,8 @@ impl View {
         self.bases().any(|(_, it)| matches!(it, BaseAnswer::Fails(_) | BaseAnswer::Dropped | BaseAnswer::Unanswered(_)))
     }
 
-    /// Returns true if the server says so itself, or shows neither a base entry nor the service account.
+    /// Returns true if the server itself reports that it is not synchronized, or shows neither a base entry nor the
+    /// service account.
     pub(super) fn is_certainly_empty(&self) -> bool {
         self.is_unsynchronized || (self.reader == ReaderView::Missing && self.shown_bases().next().is_none())
     }

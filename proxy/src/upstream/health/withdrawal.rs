@@ -1,15 +1,16 @@
 //! The failed binds that must be withdrawn if their server turns out to have answered without its entries.
 //!
-//! A replica that comes back empty may get clients for some seconds before the checks notice. It refuses Alice's right
-//! password, and the negative cache remembers that. Without the withdrawal, the proxy would go on refusing her although
-//! a healthy server has taken over.
+//! A replica that comes back empty may get clients for some seconds before the checks notice. It rejects Alice's
+//! correct password, and the negative cache stores that failure. Without the withdrawal, the proxy would keep rejecting
+//! her although a healthy server has taken over.
 
 use bindproxy_core::store::{ProvisionalFailure, ProvisionalFailures};
 
 #[derive(Debug, Default)]
 pub(super) struct Withdrawal {
     since_last_check: ProvisionalFailures,
-    /// From before the last check. They are kept until a check shows that the server had its accounts then.
+    /// The failures from before the last check. They are kept until a check shows that the server had its accounts
+    /// then.
     earlier: ProvisionalFailures,
     /// To be withdrawn at the next sweep.
     due: Option<ProvisionalFailures>,

@@ -19,14 +19,15 @@ pub enum Canary {
 }
 
 impl Pool {
-    /// Checks out a connection to the server that has chosen the name of this bind as a canary, or to its last resort.
+    /// Checks out a connection to the server that has chosen this bind's name as a canary, or to the server that is the
+    /// bind's last resort.
     pub async fn checkout_for_canary_login(&self, bind: &Bind) -> Option<(Box<ExclusiveConnection>, Canary)> {
         let (target, canary) = match self.routing.begin_canary_login(bind) {
             Some(chosen) => (chosen, Canary::Writer),
             None => (self.routing.last_resort(bind)?, Canary::LastResort),
         };
         let connection = self.checkout_for_test(&target, Need::SimpleBind(None)).await?;
-        // A last resort with several addresses may have one that is certainly empty.
+        // A last-resort server with several addresses may have one that is certainly empty.
         let is_fit = canary == Canary::Writer || connection.address.health().may_have_users();
         is_fit.then(|| (ExclusiveConnection::new(connection), canary))
     }

@@ -1,4 +1,4 @@
-//! Finds a connection to one server: an idle one, a new one, or the next that comes back.
+//! Finds a connection to one server: an idle one, a new one, or the next one that is returned to the pool.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -79,7 +79,7 @@ impl Pool {
                     let options = ConnectOptions { needs_probe: silent.is_some(), ..need.connect_options() };
                     break Box::pin(self.open(target, permit, options, timeouts)).await?;
                 }
-                // Closing it makes room for a new one.
+                // Closing the granted connection makes room for a new one.
                 Granted::Connection(_) if matches!(need, Need::SecondTry(_) | Need::Unused | Need::Dedicated(_)) => {}
                 Granted::Connection(mut connection) => {
                     if self.passes_probe(&mut connection, timeouts.head_start, &mut silent).await {
@@ -129,8 +129,8 @@ impl Pool {
     ) -> bool {
         let idle = connection.idle_for(self.now());
         if !connection.needs_idle_probe(self.now()) {
-            // It needs a probe only if another connection to its address has broken meanwhile. A failure then points to
-            // a restart, and says nothing about how long connections may stay idle.
+            // The connection needs a probe only if another connection to its address has broken meanwhile. A failure
+            // then points to a restart, and says nothing about how long connections may stay idle.
             let limit = PROBE_TIMEOUT.min(left / 2);
             return !connection.has_break_since_last_answer()
                 || (connection.probe(limit).await.is_ok() && connection.is_clean());
@@ -149,8 +149,8 @@ impl Pool {
         false
     }
 
-    /// Opens a connection. The attempt ends early if the port is closed and the server has not merely paused, so that
-    /// its client can try its next address.
+    /// Opens a connection. The attempt ends early if the proxy's listening port is closed and the server has not merely
+    /// paused, so that its client can try its next address.
     pub(super) async fn open(
         &self,
         target: &Arc<Target>,
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_checkout_does_not_carry_the_memory_for_opening_a_connection() {
+    fn the_checkout_future_does_not_include_the_state_for_opening_a_connection() {
         let checkout = size_of_result(|(pool, target, need, timeouts)| {
             Pool::checkout_at(pool, target, need, None, Duration::ZERO, timeouts)
         });

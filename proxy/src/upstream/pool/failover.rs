@@ -4,8 +4,8 @@
 //! only good server pauses for 8 s, as a virtual machine does for a snapshot. A direct client just waits and gets in.
 //! If the proxy gave the attempt up at the end of the head start, its client would fail.
 //!
-//! A standby waits longer for a silent server with a better priority. It is often read-only, and a writer that
-//! lands there because the primary has stalled for two seconds has its writes refused.
+//! Before a standby is tried, the request waits longer for a silent server with a better priority. A standby is often
+//! read-only, and would reject the writes of a client that was sent there because the primary stalled for two seconds.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -95,8 +95,8 @@ impl Pool {
         }
     }
 
-    /// The order of the servers is decided before a wait of up to several seconds, and does not know which address
-    /// will answer. So only the connection itself shows whether it leads to an empty server.
+    /// The order of the servers is decided before a wait of up to several seconds, when it is not yet known which
+    /// address will answer. So only the connection itself shows whether it leads to an empty server.
     #[inline]
     pub(super) fn is_outranked(&self, connection: &UpstreamConnection) -> bool {
         self.routing.borrow_targets().is_outranked(&connection.address, || self.now())
@@ -146,16 +146,17 @@ fn may_begin<'s>(
     mut overdue: impl Iterator<Item = &'s RankedTarget>,
     full: &[&RankedTarget],
 ) -> bool {
-    // A full server works, so queueing there is better than trying one that is down or sick. With `Affinity` a bind
+    // A full server works, so queueing there is better than trying one that is down or degraded. With `Affinity` a bind
     // does not even go on to a healthy one, which would count the account's failures separately.
     let waits_for_full_one = full.iter().any(|(_, other)| need.name().is_some() || *other < tier);
-    // A sick server is not tried while a better one may still answer. If the primary pauses beside an empty replica,
-    // the replica would win the race and refuse a right password with 49. That is worse than waiting.
+    // A degraded server is not tried while a better one may still answer. If the primary pauses, an empty replica would
+    // win the race and reject a correct password with 49. That is worse than waiting.
     let waits_for_overdue_one = tier >= Tier::Sick && overdue.any(|(_, other)| *other < tier);
     !waits_for_full_one && !waits_for_overdue_one
 }
 
-/// Waits for one of the attempts to end, and removes it. If several have ended, the best server's comes first.
+/// Waits for one of the attempts to end, and removes it. If several have ended, the result from the best server is
+/// returned first.
 async fn next_result<'s, F: Future>(running: &mut Vec<Attempt<'s, F>>) -> (&'s RankedTarget, F::Output) {
     poll_fn(|cx| {
         let ended =

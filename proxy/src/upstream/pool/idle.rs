@@ -59,8 +59,9 @@ impl Pool {
         }
         let now = self.now();
         // A server that is down has just answered on this connection. That says little about new connections: a server
-        // at its limit serves the old ones and refuses all others. If it counted as up again, new clients would be sent
-        // there. So it counts only if there are no health checks to notice a recovery, or no healthy server to use.
+        // at its connection limit serves existing connections and refuses new ones. If it counted as up again, new
+        // clients would be sent there. So the answer counts only if there are no health checks to notice a recovery, or
+        // no healthy server to use.
         let counts = || !targets.policy.health_check.enabled || !targets.has_healthy_server();
         if !connection.target.state.is_up() && connection.idle_for(now) < PROBE_AFTER_IDLE && counts() {
             connection.target.observe(&connection.address, Observation::Answered);
@@ -148,8 +149,8 @@ impl Pool {
         }
     }
 
-    /// Closes the connections to `target` that have been idle for `least` or longer. If a firewall has dropped one of
-    /// that age, it has dropped these too, and each would cost a client the time of a failed probe.
+    /// Closes the connections to `target` that have been idle for `least` or longer. If a firewall has dropped one
+    /// connection of that age, it has dropped these too, and each would cost a client the time of a failed probe.
     pub(super) fn close_idle_for(&self, target: &Target, least: Duration) {
         let now = self.now();
         let mut closing = Vec::new();

@@ -1,8 +1,8 @@
 //! The connection pool of one worker, from which its sessions check out upstream connections.
 //!
-//! [`Pool::checkout`] is the way in. `failover` goes through the servers, `checkout` finds a connection to one of them,
-//! and `idle` takes it back. Every connection needs a *permit*, and one that a client keeps also needs a *slot*, of
-//! which there are fewer. The difference is reserved for binds.
+//! [`Pool::checkout`] is the entry point. `failover` goes through the servers, `checkout` finds a connection to one of
+//! them, and `idle` takes it back. Every connection needs a *permit*, and one that a client keeps also needs a *slot*,
+//! of which there are fewer. The difference is reserved for binds.
 
 mod canary;
 mod checkout;
@@ -182,7 +182,7 @@ impl Pool {
     }
 
     /// Checks out an idle or a new connection. It waits for a slow server for the longer of `connectTimeoutSeconds` and
-    /// `requestTimeoutSeconds`, and for a free connection for the former.
+    /// `requestTimeoutSeconds`. The wait for a free connection is limited by the connect timeout.
     ///
     /// Upstreams are tried in the order of the strategy, past those that are unreachable or full. If all are full, the
     /// session waits for the first of them. With `Affinity`, a bind waits for the server of its name, because another
@@ -208,8 +208,8 @@ impl Pool {
         tokio::time::timeout(limit, checkout).await.ok()?.ok().map(ExclusiveConnection::new)
     }
 
-    /// Returns the times for a connection attempt. It times out only after the whole wait, even if its caller is in a
-    /// hurry: otherwise three reads of accounts would take down a primary that stalls for a moment.
+    /// Returns the timeouts for a connection attempt. The attempt times out only after the full wait, even if its
+    /// caller has a shorter limit. Otherwise three account reads would mark down a primary that stalls for a moment.
     fn timeouts(&self, head_start: Duration) -> ConnectTimeouts {
         ConnectTimeouts { head_start, deadline: self.now().after(self.routing.borrow_targets().connection_wait()) }
     }
@@ -293,7 +293,8 @@ struct Waiting<'a> {
 
 impl<'a> Waiting<'a> {
     fn for_connection(pool: &'a Pool, target: &'a Target) -> Self {
-        // The request visits every session. Those that become idle later see for themselves that others wait.
+        // The reclaim request reaches every session. Sessions that become idle later check for themselves whether
+        // others are waiting.
         if target.state.capacity.start_waiting() {
             (pool.reclaim)(ReclaimRequest::ReturnIdle);
         }

@@ -1,7 +1,7 @@
 //! Sends the probe of an idle connection together with the read of an account, at a server that is far away.
 //!
 //! A firewall may have dropped an idle connection, so it is probed before it gets a bind, which cannot be sent twice. A
-//! read can be repeated, so it need not wait for the probe. That matters because the spare connections of the reader
+//! read can be repeated, so it need not wait for the probe. That matters because the spare connections of the service
 //! account are often idle for long: a login with a mistyped password would take three round trips (probe, read, bind)
 //! instead of two.
 
@@ -30,7 +30,7 @@ pub struct FailedProbe {
 }
 
 impl Pool {
-    /// Returns whether the connection needs a probe, and a read on it would carry that.
+    /// Returns whether the connection needs a probe that would be sent together with an account read.
     pub(super) fn probes_with_read(&self, connection: &UpstreamConnection) -> bool {
         connection.address.distance.is_far()
             && self.routing.borrow_targets().reader.as_ref().is_some_and(|reader| connection.can_read(reader.id()))
@@ -39,8 +39,8 @@ impl Pool {
             && !connection.address.after_refusal.closes()
     }
 
-    /// Reads what the directory knows about an account. Afterwards the connection belongs to the proxy's reader account:
-    /// a bind must follow, or the connection must be given back.
+    /// Reads what the directory knows about an account. Afterwards the connection is bound as the proxy's service
+    /// account: a bind must follow, or the connection must be given back.
     ///
     /// # Errors
     /// After [`FailedProbe`] or [`ReadError::Exchange`] the connection cannot be used any more.
@@ -87,8 +87,8 @@ impl Pool {
         FailedProbe { target, silent_after: is_silent.then_some(idle_time), at: now }
     }
 
-    /// Learns from the connection that has taken the place of a silent one. If the same server has answered it at once, that
-    /// server has not paused: something on the way drops idle connections.
+    /// Draws a conclusion from the connection that replaced an unresponsive one. If the same server has answered it at
+    /// once, that server has not paused: a device on the network path drops idle connections.
     pub fn note_replacement(&self, failed: &FailedProbe, replacement: &ExclusiveConnection) {
         let (state, now) = (&failed.target.state, self.now());
         if let Some(idle_time) = failed.silent_after

@@ -1,7 +1,7 @@
 //! Keeps a few idle connections logged in as the service account, at servers where that login is slow.
 //!
-//! Reading an account then does not have to wait for a login. The client's bind follows on the same connection and
-//! ends the reader's login, so each connection that is used must be replaced.
+//! Reading an account then does not have to wait for a login. The client's bind follows on the same connection and ends
+//! the service account's login, so each connection that is used must be replaced.
 
 use std::ops::RangeInclusive;
 use std::rc::Rc;
@@ -22,8 +22,8 @@ pub(super) const MAX_SPARES_OF_WORKER: usize = 4;
 const SPARES_OF_PROCESS: RangeInclusive<usize> = 8..=32;
 
 impl Pool {
-    /// Returns the index of the idle connection to a slow server that has answered last, among those that can or cannot
-    /// read.
+    /// Returns the index of the most recently active idle connection to a slow server. The parameter selects
+    /// connections that can read accounts, or those that cannot.
     pub(super) fn freshest_slow(&self, idle: &[UpstreamConnection], can_read: bool) -> Option<usize> {
         if !idle.last()?.address.distance.has_slow_logins() {
             return None;
@@ -34,9 +34,9 @@ impl Pool {
 
     /// Returns the index of the idle connection to a slow server for a bind that needs no read.
     ///
-    /// It avoids the reader's connections, because the bind would end their login. It takes one of them only if any
-    /// other would need a probe first, which costs the client a round trip. That happens after some mistyped passwords,
-    /// when only the connections on which those accounts were read again have answered lately.
+    /// It avoids the service account's connections, because the bind would end their login. It takes one of them only
+    /// if any other connection would need a probe first, which costs the client a round trip. That happens after some
+    /// mistyped passwords, when only the connections that reread those accounts have answered recently.
     pub(super) fn best_slow_for_bind(&self, idle: &[UpstreamConnection], now: ProcessTick) -> Option<usize> {
         let is_ready = |place: &usize| !idle[*place].needs_idle_probe(now);
         let other = self.freshest_slow(idle, false);
@@ -53,7 +53,7 @@ impl Pool {
     }
 
     /// Starts a replacement for the connection on which a session reads. Logins that are still under way are not
-    /// counted, so under load the number of the reader's connections grows with the demand.
+    /// counted, so under load the number of the service account's connections grows with the demand.
     pub fn replace_reader(self: &Rc<Self>, own: &ExclusiveConnection) {
         if let Some(reader) = self.routing.targets().reader.clone().filter(|_| own.address().distance.has_slow_logins())
             && self.idle_readers(own.target(), &reader) < MAX_SPARES_OF_WORKER
@@ -64,7 +64,8 @@ impl Pool {
         }
     }
 
-    /// Tops up the reader's connections to the servers that get new clients, and keeps them open. Called every second.
+    /// Tops up the service account's connections to the servers that get new clients, and keeps them open. Called every
+    /// second.
     pub fn refill_reader_connections(self: &Rc<Self>, workers: usize) {
         let wanted = spares_of_worker(self.worker, workers);
         let targets = self.routing.targets();
@@ -75,7 +76,7 @@ impl Pool {
         }
     }
 
-    /// All workers take turns. No client waits for a refill, so refills must not look like a rush of clients, in which
+    /// All workers take turns. No client waits for a refill, so refills must not look like a burst of clients, in which
     /// the service account logs in concurrently and a changed password would fail several times.
     async fn refill(self: Rc<Self>, reader: Arc<Reader>, wanted: usize) {
         for target in self.routing.targets().iter() {
@@ -133,7 +134,7 @@ impl Pool {
         idle.get(&target.name).into_iter().flatten().filter(|connection| connection.can_read(reader.id())).count()
     }
 
-    /// Returns the number of the reader's idle connections that need no keepalive yet.
+    /// Returns the number of the service account's idle connections that need no keepalive yet.
     fn lasting_readers(&self, target: &Target, reader: &Reader) -> usize {
         let idle = self.idle.borrow();
         let connections = idle.get(&target.name).into_iter().flatten();
@@ -147,15 +148,15 @@ impl Pool {
     async fn log_reader_in(&self, target: &Arc<Target>, reader: &Reader) -> Option<()> {
         let limit = self.routing.targets().policy.connect_timeout_seconds.duration();
         // Leave the freshest ordinary connection alone. Without it, the next ordinary login would have to wait for a
-        // probe, or use up one of the reader's connections.
+        // probe, or use up one of the service account's connections.
         let idle = self.take_chosen(target, self.now(), |idle| {
             let stays = self.freshest_slow(idle, false)?;
             freshest(idle, self.now(), |place, connection| place != stays && !connection.can_read(reader.id()))
         });
         let mut connection = match idle {
             Some(mut idle) => self.passes_probe(&mut idle, limit, &mut None).await.then_some(idle)?,
-            // In a rush, each client that finds no idle connection opens one, which the pool then keeps. Opening another
-            // one for each of them would double the directory's TLS handshakes when it is busiest.
+            // During a burst, each client that finds no idle connection opens one, which the pool then keeps. Opening
+            // another one for each of them would double the directory's TLS handshakes when it is busiest.
             None => {
                 let _connecting = self.spare_connects.try_acquire().ok()?;
                 let permit = target.state.capacity.permits.try_take()?;

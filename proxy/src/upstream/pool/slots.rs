@@ -1,4 +1,4 @@
-//! Gets sessions the right to keep a connection for longer than a bind takes.
+//! Acquires slots for sessions. A slot is the permission to keep a connection for longer than a bind takes.
 
 use std::time::Duration;
 

@@ -10,7 +10,7 @@ use crate::config::SoftLockout;
 const GLOBAL_CATALOG: &str = "this port is the global catalog, which lacks badPwdCount and the other attributes of the \
     account state, so no access rule helps; use port 389 or 636";
 
-/// Returns the access that a survey has found out. `reader` is for the access rule to copy.
+/// Returns the level of access that a survey of the directory has found. `reader` is used in the suggested access rule.
 pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLockout>) -> Access {
     let kind = directory.kind;
     let no_rights = |message| Access { reason: AccessReason::NoRights, message: Some(message) };
@@ -67,8 +67,8 @@ pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLoc
 
 /// Returns what to do about accounts that cannot be read.
 ///
-/// A directory answers `noSuchObject` both for `ou=peple` and for an entry that the reader account may not see, so the
-/// proxy cannot tell a typing error from a missing right.
+/// A directory answers `noSuchObject` both for `ou=peple` and for an entry that the service account may not see, so the
+/// proxy cannot tell a typo from a missing right.
 pub(super) fn advice(cause: Unreadable, kind: Kind, reader: &Grantee) -> String {
     let grant = grant::advice(kind, reader);
     match cause {

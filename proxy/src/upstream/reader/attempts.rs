@@ -1,11 +1,13 @@
-//! Decides where and when the password of the reader account may be tried, so that a wrong one cannot lock it. Pure.
+//! Decides where and when the service account's password may be tried, so that an incorrect one cannot lock the
+//! account. Does no I/O.
 //!
 //! All sessions of all members log in with this password. If an administrator changes it at the directory first, they
 //! would together lock the account within moments. So a login normally needs the *lease*, which one login in the whole
-//! cluster holds at a time, and the first refusal stops the others.
+//! cluster holds at a time, and the first rejection prevents the other logins.
 //!
-//! A refusal that no directory counts, such as "no such account", stops logins at its server for a few seconds. One
-//! that may have counted stops them in the server's whole [`Group`], because servers may share a failure counter.
+//! A rejection that no directory counts, such as "no such account", suspends logins at its server for a few seconds. A
+//! rejection that may have been counted suspends them in the server's whole [`Group`], because servers may share a
+//! failure count.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -16,24 +18,25 @@ use bindproxy_core::time::ProcessTick;
 use super::refusal::Refusal;
 use super::server_set::ServerSet;
 
-/// Stands between the name of a server and one of its addresses. No name has it.
+/// Separates the name of a server from one of its addresses. No name contains this character.
 pub(super) const ADDRESS_SEPARATOR: char = ' ';
-/// The time after which a refusal that no directory counts is tried again. An administrator, or the replication, may
-/// remove its cause at any moment.
+/// The time after which a login is retried following a rejection that no directory counts. An administrator, or
+/// replication, may remove its cause at any moment.
 const UNCOUNTED_RETRY_DELAY: Duration = Duration::from_secs(5);
-/// A login that waits longer than this for the lease shows that logins one at a time cannot keep up. It is half the
-/// time that a bind waits for a read that it can do without.
+/// If a login waits longer than this for the lease, sending logins one at a time is too slow for the load. This is half
+/// the time that a bind waits for an optional read.
 pub(super) const MAX_LEASE_WAIT: Duration = Duration::from_millis(250);
-/// Logins go without the lease only if the server has accepted the password within this time, and a login has waited
-/// too long within it too. Each of them costs a failed bind if the password has just been changed.
+/// Logins skip the lease only if, within this time, the server has accepted the password and a login has waited too
+/// long. Each such login costs a failed bind if the password has just been changed.
 const LEASE_BYPASS_WINDOW: Duration = Duration::from_secs(1);
 /// The time after which a server that may have been empty gets another attempt, see [`Attempts::may_lack_account`].
 const EMPTY_SERVER_RETRY_DELAY: Duration = Duration::from_secs(60);
-/// Limits the accepting addresses that are remembered, because pods change theirs.
+/// The maximum number of addresses recorded as having accepted the password. The limit is needed because pods change
+/// their addresses.
 const MAX_ADDRESSES: usize = 4_096;
 
-/// The preferred server, and all others together. Each group gets one attempt. With a single one for all, a standby
-/// that is behind with a new password would end the reads at the primary too.
+/// The two groups of servers: the preferred server, and all others. Each group gets one attempt. With a single attempt
+/// for all servers, a standby that has not yet replicated a new password would end the reads at the primary too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Group {
     Preferred,
@@ -53,9 +56,10 @@ pub(super) enum LoginPermission {
 enum Answer {
     Accepted,
     Uncounted(Refusal),
-    /// With the groups whose attempt it has used. A server changes its group when a better one is added or removed.
+    /// A rejection that may have counted as a failure, with the groups whose attempt it has used up. A server changes
+    /// its group when a better one is added or removed.
     MayHaveCounted(Refusal, [bool; 2]),
-    /// It may have counted, but another attempt is safe by now, or an administrator has asked for it.
+    /// The rejection may have counted, but another attempt is safe by now, or an administrator has asked for one.
     Ended(Refusal),
 }
 
@@ -79,26 +83,28 @@ pub(super) struct Attempts {
     slow_lease_at: [Option<ProcessTick>; 2],
     /// For each group, when the logins that went without the lease would have ended, had they been sent one at a time.
     simulated_queue_end: [ProcessTick; 2],
-    /// The fastest login at each server. With any other, one pause of a server would make a short queue look long.
+    /// The duration of the fastest login at each server. With any other measure, one pause of a server would make a
+    /// short queue look long.
     fastest_logins: HashMap<Arc<str>, Duration>,
-    /// True once any server has accepted it.
+    /// True once any server has accepted the password.
     is_known_good: bool,
     /// True once a response has had the password policy control, which a server sends only if it has the account.
     has_seen_policy_control: bool,
-    /// The servers that have ever accepted it.
+    /// The servers that have ever accepted the password.
     accepted_by: HashSet<Arc<str>>,
-    /// The time after which the directory has forgotten a failure and ended its lock. `None`: never, or not known.
+    /// The time after which the directory no longer counts a failure and has ended any lockout. `None`: never, or not
+    /// known.
     forgotten_after: Option<Duration>,
-    /// For each group, how often a refusal that may have counted has ended.
+    /// For each group, how many retries were allowed after a rejection that may have counted.
     retries: [u32; 2],
-    /// The addresses that get no new attempt when they take over, see [`Self::follow_servers`]. One that has accepted the
-    /// password before is not behind: the password was changed. And each gets that chance only once, or DNS records that
-    /// rotate would lock the account at a replica that stays behind.
+    /// The addresses that get no new attempt when they take over, see [`Self::follow_servers`]. An address that has
+    /// accepted the password before is not lagging in replication: the password was changed. Also, each address gets
+    /// that extra attempt only once, or rotating DNS records would lock the account at a replica that keeps lagging.
     not_behind: HashSet<String>,
     /// Set if the servers have changed since another member may have tried this password.
     moved_to: Option<ServerSet>,
-    /// The addresses that rejected this password before the servers were replaced. Adding one again is no reason to ask
-    /// it while the new servers reject the password too.
+    /// The addresses that rejected this password before the servers were replaced. If one is added again, the password
+    /// is not retried there while the new servers reject the password too.
     rejected_before_move: HashMap<String, Refusal>,
     /// Set if a reload has changed the servers while the old ones accepted this password.
     new_servers: Option<ServerSet>,
@@ -168,7 +174,8 @@ impl Attempts {
         accepting.peek().is_some() && accepting.all(|(server, _)| !places.contains(address_of(server)))
     }
 
-    /// Like [`Self::rejections_at`], without those that end if `places` become the servers.
+    /// Like [`Self::rejections_at`], but omits the rejections that would no longer apply if `places` became the
+    /// configured servers.
     pub(super) fn lasting_rejections_at(&self, places: &HashSet<String>) -> Vec<(Arc<str>, Refusal)> {
         let mut rejections = self.rejections_at(places);
         if self.is_accepted_only_outside(places) {
@@ -222,7 +229,8 @@ impl Attempts {
         }
     }
 
-    /// An edit of the server list can rename a server or move it to the other group. Neither is a reason to ask it again.
+    /// An edit of the server list can rename a server or move it to the other group. Neither is a reason to retry the
+    /// password there.
     fn rejection_by(&self, server: &str) -> Option<Rejection> {
         self.last.iter().find_map(|(other, &(answer, at))| match answer {
             Answer::MayHaveCounted(refusal, groups) if address_of(other) == address_of(server) => {
@@ -242,8 +250,8 @@ impl Attempts {
         self.slow_lease_at[group as usize] = Some(now);
     }
 
-    /// Notes a successful login that held the lease, with the number of logins that wait for it. If the last of them is
-    /// certain to wait too long, no client has to wait to show it.
+    /// Records a successful login that held the lease, with the number of logins that wait for the lease. If the last
+    /// of them is certain to wait too long, the lease counts as too slow at once, before any client has had to wait.
     pub(super) fn note_queue(
         &mut self,
         server: &Arc<str>,
@@ -271,9 +279,9 @@ impl Attempts {
         self.simulated_queue_end[group as usize] = end.max(now).after(taken);
     }
 
-    /// Allows another attempt once the directory has forgotten the failure. That holds only for a password that some
-    /// server has accepted, which may have met a lock or a replica that was behind. One that was never right is most
-    /// likely mistyped, and is not tried again.
+    /// Allows another attempt once the directory no longer counts the failure. This applies only to a password that
+    /// some server has accepted, whose rejection may be due to a lockout or a lagging replica. A password that was
+    /// never accepted is most likely mistyped, and is not tried again.
     fn end_forgotten(&mut self, group: Group, now: ProcessTick) {
         let Some(time) = self.forgotten_after.filter(|_| self.is_known_good) else { return };
         let counted = self.last.values().filter(|(answer, _)| answer.counted_in(group).is_some());
@@ -286,8 +294,8 @@ impl Attempts {
         self.retries[group as usize] += 1;
     }
 
-    /// Allows another attempt after the refusals that came before a flush of the account's name, `age` ago. The
-    /// administrator says by it that the cause was at the directory, and is gone.
+    /// Allows another attempt after the rejections that preceded a flush of the account's name, `age` ago. With the
+    /// flush, the administrator signals that the cause was in the directory and is fixed.
     pub(super) fn note_flush(&mut self, age: Duration, now: ProcessTick) {
         for (answer, at) in self.last.values_mut() {
             if let Answer::MayHaveCounted(refusal, _) = *answer
@@ -298,8 +306,8 @@ impl Attempts {
         }
     }
 
-    /// Returns true if this very server has refused the password, for a directory such as 389 DS that answers a missing
-    /// account like a wrong password.
+    /// Returns true if this particular server has rejected the password, for a directory such as 389 DS that gives the
+    /// same answer for a missing account and an incorrect password.
     ///
     /// The server may have been an empty replica, and may be filled by now. So it gets another attempt when another
     /// server still accepts the password a minute later.
@@ -318,19 +326,19 @@ impl Attempts {
     }
 
     /// Returns the bytes that are appended to the password to identify this attempt in the negative cache of the
-    /// cluster. They are never sent to a directory. Each group and each retry has its own, or the remembered first
-    /// failure would forbid it.
+    /// cluster. They are never sent to a directory. Each group and each retry has its own suffix, or the cached first
+    /// failure would prevent the attempt.
     ///
     /// The first attempt uses the bare password, as all releases do. No later one does: a client that uses the same
-    /// account may be refused with the right password, and that remembered failure must not end the reads.
+    /// account may be rejected with the correct password, and that cached failure must not end the reads.
     ///
     /// The members apply a change of the servers at different times, so an attempt at a new server must differ from those
     /// at the old ones. Otherwise its failure would end the reads of the members that still use the old servers, and they
     /// would try the password again after their own reload.
     pub(super) fn suffix(&self, server: &str, group: Group) -> Vec<u8> {
         let new_servers = self.new_servers.filter(|_| !self.accepted_by.contains(server));
-        // A flush would allow another attempt too, but one for each member that applies the change. With both sets, a move
-        // that was rolled back gets a new attempt when it is repeated.
+        // A flush would allow another attempt too, but one for each member that applies the change. Because both server
+        // sets are included, a change of servers that was rolled back gets a new attempt when it is repeated.
         let servers: Vec<u8> = [self.moved_to, new_servers].into_iter().flatten().flat_map(|set| set.0).collect();
         let retries = self.retries[group as usize];
         if group == Group::Preferred && (!self.is_known_good || (new_servers.is_some() && retries == 0)) {
@@ -339,7 +347,7 @@ impl Attempts {
         [&[0, group as u8][..], &retries.to_le_bytes(), &servers].concat()
     }
 
-    /// Returns the refusal that this success ends.
+    /// Records a successful login, and returns the earlier rejection that it clears.
     pub(super) fn accepted(&mut self, server: &Arc<str>, now: ProcessTick) -> Option<Refusal> {
         // A login that was sent before the refusal says nothing about the time after it.
         if let Some((Answer::MayHaveCounted(..), _)) = self.last.get(server) {
@@ -352,7 +360,8 @@ impl Attempts {
         self.note(server, Answer::Accepted, now)
     }
 
-    /// Returns the server's refusal before this one. `counted_in` is `None` if no directory has counted it.
+    /// Records a rejection, and returns the server's previous one. `counted_in` is `None` if no directory has counted
+    /// it.
     pub(super) fn refused(
         &mut self,
         server: &Arc<str>,
@@ -433,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_wait_ends_the_need_for_the_lease_only_after_the_next_success() {
+    fn after_a_long_wait_logins_skip_the_lease_only_after_the_next_success() {
         let mut attempts = Attempts::default();
         attempts.accepted(&"a".into(), ProcessTick(0));
         attempts.note_long_wait(Preferred, ProcessTick(300));
@@ -443,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_lease_of_the_standbys_lets_no_login_at_the_primary_go_without_its_own() {
+    fn a_slow_lease_for_the_standbys_does_not_let_logins_at_the_primary_skip_their_lease() {
         let mut attempts = Attempts::default();
         attempts.accepted(&"primary".into(), ProcessTick(0));
         attempts.accepted(&"standby".into(), ProcessTick(0));
@@ -453,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_ends_the_need_for_the_lease_only_if_the_fastest_login_could_not_keep_up() {
+    fn a_queue_lets_logins_skip_the_lease_only_if_the_fastest_login_could_not_keep_up() {
         let permission = |logins: &[(&str, u64, u32)]| {
             let mut attempts = Attempts::default();
             for &(server, milliseconds, waiting) in logins {
@@ -475,7 +484,7 @@ mod tests {
     }
 
     #[test]
-    fn the_lease_is_required_again_when_it_can_keep_up_and_not_before() {
+    fn the_lease_is_required_again_only_once_it_can_keep_up_with_the_logins() {
         let free_until = |every_ms: usize| {
             let mut attempts = Attempts::default();
             attempts.note_slow_lease(Preferred, ProcessTick(0));
@@ -489,7 +498,7 @@ mod tests {
     }
 
     #[test]
-    fn an_uncounted_refusal_holds_for_its_server_and_ends() {
+    fn an_uncounted_rejection_applies_only_to_its_server_and_expires() {
         let mut attempts = Attempts::default();
         attempts.refused(&"b".into(), wrong(), None, ProcessTick(0));
         assert_eq!(attempts.permission("c", Others, ProcessTick(1)), LoginPermission::WithLease);
@@ -499,7 +508,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_may_be_empty_is_asked_again_only_while_the_password_is_right_elsewhere() {
+    fn a_server_that_may_be_empty_is_retried_only_while_another_accepts_the_password() {
         let mut attempts = Attempts::default();
         attempts.refused(&"b".into(), wrong(), Some(Others), ProcessTick(0));
         let permissions = [59_999, 60_000].map(|at| {
@@ -511,7 +520,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_may_be_empty_is_asked_again_under_another_name() {
+    fn a_server_that_may_be_empty_is_retried_after_it_is_renamed() {
         let mut attempts = Attempts::default();
         attempts.refused(&"b 192.0.2.2:389".into(), wrong(), Some(Others), ProcessTick(0));
         attempts.accepted(&"a 192.0.2.1:389".into(), ProcessTick(60_000));
@@ -521,7 +530,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_that_was_never_right_fails_once_in_each_group() {
+    fn a_password_that_was_never_accepted_is_tried_once_in_each_server_group() {
         let (mut attempts, mut failures) = (Attempts::default(), Vec::new());
         attempts.set_forgotten_after(Some(Duration::from_secs(1)));
         for hour in 0..3 {
@@ -537,7 +546,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_that_is_right_elsewhere_is_tried_again_when_its_failure_is_forgotten() {
+    fn a_password_accepted_elsewhere_is_retried_once_the_directory_no_longer_counts_its_failure() {
         let mut attempts = Attempts::default();
         attempts.refused(&"b".into(), wrong(), Some(Others), ProcessTick(0));
         attempts.accepted(&"a".into(), ProcessTick(1));
@@ -554,7 +563,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_rejected_the_password_is_not_asked_again_in_another_group_or_under_another_name() {
+    fn a_server_that_rejected_the_password_is_not_retried_after_a_rename_or_group_change() {
         let mut attempts = Attempts::default();
         attempts.refused(&"b 192.0.2.2:389".into(), wrong(), Some(Preferred), ProcessTick(0));
         for server in ["b 192.0.2.2:389", "renamed 192.0.2.2:389"] {
@@ -564,7 +573,7 @@ mod tests {
     }
 
     #[test]
-    fn a_standby_that_was_behind_gets_one_attempt_when_it_takes_over() {
+    fn a_standby_that_was_lagging_gets_one_more_attempt_when_it_takes_over() {
         let places = |addresses: &[&str]| addresses.iter().map(|it| (*it).to_owned()).collect::<HashSet<_>>();
         let both = places(&["1", "2"]);
         for (all, preferred, is_allowed) in [(&both, "1", false), (&both, "2", true), (&places(&["2"]), "2", true)] {
@@ -580,7 +589,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_password_gets_no_attempt_when_a_server_is_removed_that_has_not_rejected_it_yet() {
+    fn removing_a_server_that_has_not_yet_rejected_a_changed_password_allows_no_new_attempt() {
         let mut attempts = Attempts::default();
         attempts.accepted(&"a 1".into(), ProcessTick(0));
         attempts.accepted(&"b 2".into(), ProcessTick(0));
@@ -597,7 +606,7 @@ mod tests {
     }
 
     #[test]
-    fn all_members_identify_the_first_attempt_at_a_new_server_alike_and_unlike_those_at_the_old_one() {
+    fn the_first_attempt_at_a_new_server_has_one_id_on_all_members_that_differs_from_the_old() {
         let servers = ServerSet([7; 32]);
         let unmoved = accepted_at_old(None);
         let mut moved = accepted_at_old(None);
@@ -613,7 +622,7 @@ mod tests {
     }
 
     #[test]
-    fn a_move_that_is_repeated_after_a_rollback_gets_a_new_attempt() {
+    fn a_server_change_that_is_repeated_after_a_rollback_gets_a_new_attempt() {
         let [first, second] = [None, Some(ServerSet([1; 32]))].map(|rolled_back_to| {
             let mut attempts = accepted_at_old(rolled_back_to);
             attempts.note_new_servers(ServerSet([2; 32]));

@@ -1,4 +1,5 @@
-//! Knows the time at each server: by what it tells, or else by the times that it writes for our failed binds.
+//! Tracks the time at each server: from the time that it reports, or else from the timestamps that it writes for the
+//! proxy's failed binds.
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ impl Reader {
         directory.clock_lead.or_else(|| self.measured_clocks.lock().get(server).copied())
     }
 
-    /// Returns true if the server has told its time, or has dated a failed bind of this process.
+    /// Returns true if the server has reported its time, or has recorded a timestamp for a failed bind of this process.
     pub fn knows_clock(&self, server: &str, directory: &Directory) -> bool {
         self.clock_lead(server, directory).is_some()
     }

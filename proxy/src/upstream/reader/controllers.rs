@@ -1,4 +1,5 @@
-//! Finds out which domain controller a connection leads to. One address may be several, of which the survey has met one.
+//! Finds out which domain controller a connection leads to. One address may stand for several controllers, of which the
+//! survey has seen only one.
 
 use std::collections::HashMap;
 use std::sync::Arc;

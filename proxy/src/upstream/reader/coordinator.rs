@@ -1,4 +1,4 @@
-//! Permission to try the password of the reader account, which all members of a cluster have.
+//! Coordinates attempts with the service account's password, which all members of a cluster share.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ pub type Report = Box<dyn FnOnce(Arc<str>, u32) + Send>;
 pub type Asked<'a> = Pin<Box<dyn Future<Output = Result<Report, Refused>> + Send + 'a>>;
 
 pub trait Coordinator: Send + Sync {
-    /// Waits up to `limit` until no other member makes this attempt. `attempt` is the password, or is made of it.
+    /// Waits up to `limit` until no other member makes this attempt. `attempt` is the password, or is derived from it.
     fn ask<'a>(&'a self, name: &'a str, attempt: &'a [u8], limit: Duration) -> Asked<'a>;
 
     /// Returns how long ago an administrator has last flushed this name, at any member.
@@ -20,6 +20,6 @@ pub trait Coordinator: Send + Sync {
 pub enum Refused {
     /// A directory refused this attempt before, with this result.
     Before(u32),
-    /// Others took too long.
+    /// Other members took too long to finish their attempts.
     Busy,
 }

@@ -13,10 +13,10 @@ use crate::upstream::connection::ExchangeError;
 pub enum ReadError {
     #[error("the directory has no account of this name")]
     NotFound,
-    /// The password is sent again only if that cannot lock the reader account.
+    /// The password is sent again only if that cannot lock the service account.
     #[error("{0}")]
     CredentialsRefused(Refusal),
-    /// The directory lets it in, but answers none of its searches.
+    /// The directory accepts the service account's login, but answers none of its searches.
     #[error(
         "the password of directory.bindDN must be changed; change it as that account, and save the new password in \
          directory.passwordFile"
@@ -35,7 +35,7 @@ pub enum ReadError {
     AnonymousRefused,
     #[error("the directory answered with result {0}")]
     Failed(u32),
-    /// A search for people or locks was given up before it had found anything.
+    /// A search for users or locked accounts hit a directory limit before it had found anything.
     #[error(transparent)]
     Limit(SearchLimit),
     #[error("reading the directory's kind and lockout policy failed a moment ago")]
@@ -68,12 +68,12 @@ impl ReadError {
         }
     }
 
-    /// Returns the gap if the account has an entry that cannot be read.
+    /// Returns why the account is unprotected, if it has an entry that cannot be read.
     pub fn gap(&self) -> Option<UnprotectedReason> {
         matches!(self, Self::NoRights { cause: Unreadable::Hidden(_), .. }).then_some(UnprotectedReason::Unreadable)
     }
 
-    /// Returns the reason for readers without a token. It contains no names, and is the same for every attempt.
+    /// Returns the reason for API clients without a token. It contains no names, and is the same for every attempt.
     pub(super) fn access(&self) -> Access {
         let (reason, message) = match self {
             Self::TakesNoBinds(cause) => return cause.access(),

@@ -1,4 +1,4 @@
-//! Tells a `pwdPolicySubentry` that an entry stores from one that OpenLDAP 2.7 generates.
+//! Distinguishes a `pwdPolicySubentry` that is stored in an entry from one that OpenLDAP 2.7 generates.
 //!
 //! Only a stored one exempts an account from `lockoutPolicy`. A generated one usually names the default policy, which
 //! need not lock if a backend does. A filter matches only stored values.

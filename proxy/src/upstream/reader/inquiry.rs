@@ -1,4 +1,4 @@
-//! The searches that one account takes: one, unless something is hidden or its policy is new.
+//! The searches needed to read one account: a single search, unless something is hidden or its policy is new.
 
 use std::sync::Arc;
 
@@ -15,12 +15,12 @@ use crate::upstream::connection::UpstreamConnection;
 const REFERRAL: u32 = 10;
 const INVALID_DN: u32 = 34;
 
-/// Searches on one connection, which is logged in, until one deadline.
+/// Runs searches on one logged-in connection, under one deadline.
 pub(super) struct Inquiry<'a> {
     pub(super) reader: &'a Reader,
     pub(super) connection: &'a mut UpstreamConnection,
     pub(super) deadline: ProcessTick,
-    /// It is copied when the searches teach something about it.
+    /// What is known about the directory. It is copied on write when the searches reveal something new.
     pub(super) directory: Arc<Directory>,
 }
 
@@ -100,7 +100,8 @@ impl Inquiry<'_> {
         let is_readable = read::missing_essential(&entry, self.directory.kind).is_none();
         if is_readable && !self.lacks(&entry, &missing).await? {
             for attribute in missing {
-                // Since the entry was read, it may have got a value, or have been renamed or deleted.
+                // Since the entry was read, the attribute may have been set, or the entry may have been renamed or
+                // deleted.
                 if !self.lacks(&entry, &[attribute]).await? && self.comes_without(&entry, attribute).await? {
                     hidden.push(attribute);
                 }
@@ -172,7 +173,7 @@ impl Inquiry<'_> {
         Ok(())
     }
 
-    /// Returns what a search finds. A server that is in trouble must not look like one that hides something.
+    /// Returns what a search finds. A failing server must not look like one that hides something.
     pub(super) async fn entries(&mut self, search: Search) -> Result<Vec<Entry>, ReadError> {
         Ok(self.answer(search).await?.entries)
     }

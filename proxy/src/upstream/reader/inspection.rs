@@ -1,4 +1,4 @@
-//! The searches of a survey, after the directory was recognised.
+//! The searches of a survey, after the directory was recognized.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,9 +25,9 @@ pub(super) enum Depth {
     Full,
 }
 
-/// The most accounts of a sample for which it is worked out what is hidden.
+/// The maximum number of sampled accounts that are examined for hidden attributes.
 const MAX_EXAMINED_ACCOUNTS: usize = 2;
-/// A search that may look at every entry gets about a second, and is left out if less than this is left.
+/// A search that may scan every entry gets about a second, and is skipped if less than this time remains.
 const TIME_FOR_A_SCAN: Duration = Duration::from_secs(2);
 
 impl Inquiry<'_> {
@@ -201,7 +201,7 @@ impl Inquiry<'_> {
             if self.directory.readable == Err(Unreadable::NoEntry) {
                 Arc::make_mut(&mut self.directory).readable = Err(Unreadable::OnlyDisabled);
             }
-            // A container for disabled accounts is expected to have no others.
+            // A container for disabled accounts is expected to hold no enabled ones.
             return Ok(!self
                 .directory
                 .naming_contexts
@@ -232,7 +232,7 @@ impl Inquiry<'_> {
             let now = self.reader.time_of(&self.connection.target.name, &self.directory);
             let holds = match self.find(dn.as_bytes()).await {
                 Ok(account) if !suffixes::is_in_bases(&account.entry.dn, &self.directory) => false,
-                // The read adds the account's policy to the others.
+                // Reading the account adds its policy to the known policies.
                 Ok(account) if finding == Finding::StricterPolicy => match self.reading(&account, now).await {
                     Err(error) if error.is_temporary() => return Err(error),
                     read => read.is_ok(),

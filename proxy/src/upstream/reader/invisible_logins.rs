@@ -25,7 +25,8 @@ impl Reader {
             || self.early_lockouts.lock().is_pending(server)
     }
 
-    /// Asks a question about the invisible names at one server. They mean nothing while no account can be read there.
+    /// Applies a query to one server's list of names that log in without a visible entry. The list is meaningless while
+    /// no account can be read there.
     pub fn invisible_logins<T: Default>(&self, server: &str, ask: impl FnOnce(&InvisibleLogins) -> T) -> T {
         let is_readable = self.directory(server).is_some_and(|it| it.readable.is_ok());
         self.invisible.lock().get(server).filter(|_| is_readable).map(ask).unwrap_or_default()

@@ -13,10 +13,10 @@ const RESERVATION: Duration = Duration::from_secs(7);
 pub(super) struct LocalLease {
     permit: Semaphore,
     waiting: AtomicU32,
-    /// 1 while the holder waits for the other members.
+    /// 1 while the holder of the lease waits for the other members, otherwise 0.
     asking: AtomicU32,
     success: Notify,
-    /// When a health check last waited for the lease in vain.
+    /// When a health check last waited for the lease without getting it.
     missed_check: Mutex<Option<ProcessTick>>,
 }
 
@@ -72,8 +72,8 @@ impl LocalLease {
         *self.missed_check.lock() = has_missed_lease.then_some(now);
     }
 
-    /// Returns true if logins at a stalled server must leave the lease to a health check. Each holds it until its timeout,
-    /// so the check could otherwise never show that another server has the entries.
+    /// Returns true if logins at a stalled server must leave the lease to a health check. Each such login holds the
+    /// lease until its timeout, so the check could otherwise never show that another server has the entries.
     pub(super) fn is_reserved_for_check(&self, now: ProcessTick) -> bool {
         self.missed_check.lock().is_some_and(|at| now.since(at) < RESERVATION)
     }

@@ -1,4 +1,4 @@
-//! Logs in the reader account where [`Attempts`] allows it.
+//! Logs in the service account where [`Attempts`] allows it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -28,15 +28,16 @@ use crate::upstream::connection::bound_as::ReaderId;
 use crate::upstream::server::TargetAddress;
 
 const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
-/// Time limit for finding out what a refusal means. It is not that of the read, because the result outlasts it.
+/// Time limit for diagnosing a rejection. It is separate from the read's time limit, because the result is still needed
+/// after the read.
 const REFUSAL_DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The reader account with one password. A reload that changes neither keeps it.
+/// The service account with one password. It survives a reload that changes neither the name nor the password.
 pub(super) struct ReaderAccount {
     id: ReaderId,
     pub(super) account: DirectoryLogin,
     pub(super) attempts: Mutex<Attempts>,
-    /// Its own, because it outlives a reader.
+    /// The account has its own clock, because it outlives the reader that created it.
     clock: Clock,
     /// The part of the lease that is local to this process, one for each [`Group`].
     leases: [LocalLease; 2],
@@ -70,13 +71,13 @@ impl ReaderAccount {
     }
 }
 
-/// What the login of the reader account shows about a server.
+/// What the login of the service account shows about a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CheckLogin {
     Accepted,
-    /// This server has refused it, and may not have it.
+    /// This server has rejected the service account, and may not have its entry.
     NoAccount,
-    /// With a result code that says nothing about the password.
+    /// The login failed with a result code that says nothing about the password.
     Failed(u32),
     Unknown,
 }
@@ -148,8 +149,8 @@ impl Reader {
         self.is_trial || has_surveyed || login.attempts.lock().is_accepted()
     }
 
-    /// After a first survey that could not connect, the server must show its kind. Otherwise, the rejection by an empty
-    /// server would look like an incorrect password, and would end the service account's logins.
+    /// After a first survey that could not connect, the kind of directory must be identified first. Otherwise, the
+    /// rejection by an empty server would look like an incorrect password, and would end the service account's logins.
     async fn may_log_in_without_survey(&self, connection: &mut UpstreamConnection, limit: Duration) -> bool {
         if !self.has_tried_survey.load(Ordering::Relaxed) {
             return false;
@@ -263,13 +264,13 @@ impl Reader {
         attempts.refused(server, refusal, counted_in, login.clock.now())
     }
 
-    /// Takes over a rejection of the same password, which another reader has received.
+    /// Records a rejection of the same password that another reader instance has received.
     pub(super) fn note_rejection(&self, login: &ReaderAccount, server: &Arc<str>, refusal: Refusal) {
         let group = self.group_of(server.split(ADDRESS_SEPARATOR).next().unwrap_or_default());
         self.refused(login, server, refusal, Some(group));
     }
 
-    /// A trial has one attempt for all servers.
+    /// Returns the server's group. In a trial of a new configuration, all servers share one attempt.
     fn group_of(&self, server: &str) -> Group {
         if self.is_trial || self.preferred.lock().as_deref() == Some(server) { Group::Preferred } else { Group::Others }
     }
@@ -307,7 +308,7 @@ impl Reader {
     ) -> Result<(), ReadError> {
         let DirectoryLogin { name, password } = &login.account;
         let bind = Bind::simple(LOGIN_MESSAGE_ID, name, password.expose());
-        // OpenLDAP tells a lock or an expiry only in this control.
+        // OpenLDAP reports a lockout or an expiry only in this control.
         let bind = bind.with_password_policy().filter(|_| self.asks_for_policy).unwrap_or(bind);
         let (result, verdict) = connection.log_in(&bind, login.id, self.left(deadline)).await?;
         let (server, refusal) = (server_key(connection), Refusal::of(result, verdict.as_ref()));
@@ -329,7 +330,7 @@ impl Reader {
             }
             _ => {}
         }
-        // Before anything is awaited, so that no other session tries the password meanwhile.
+        // Record the rejection before anything is awaited, so that no other session tries the password meanwhile.
         let earlier = self.refused(login, &server, refusal, refusal.may_count().then_some(group));
         if earlier.is_none() {
             tracing::warn!(
@@ -385,8 +386,9 @@ impl Reader {
             Some(Kind::DirectoryServer389 | Kind::FreeIpa) => {
                 Ok(self.search(connection, search, deadline).await?.code == code::NO_SUCH_OBJECT)
             }
-            // These also deny an entry that they hide, but they send the policy control for every entry that they have.
-            // While OpenDJ rebuilds its indexes, it has none, and answers every bind with a bare 49.
+            // These directories also report a hidden entry as missing, but they send the policy control for every entry
+            // that they have. While OpenDJ rebuilds its indexes, it has no entries, and answers every bind with a
+            // bare 49.
             Some(Kind::OpenLdap | Kind::OpenDj) => match self.search(connection, search, deadline).await?.code {
                 code::NO_SUCH_OBJECT | code::UNWILLING_TO_PERFORM => Ok(self.lacks_policy_control(verdict)),
                 fault @ (code::BUSY | code::UNAVAILABLE) => Err(ReadError::Failed(fault)),

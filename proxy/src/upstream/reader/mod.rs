@@ -1,5 +1,5 @@
-//! Reads the state of accounts (`badPwdCount`, `pwdFailureTime`, `passwordRetryCount`, locks and password changes) as
-//! the reader account, on connections that also carry the clients' binds.
+//! Reads the state of accounts (`badPwdCount`, `pwdFailureTime`, `passwordRetryCount`, lockouts and password changes)
+//! as the service account, on connections that also carry the clients' binds.
 //!
 //! Before it can read an account at a server, it needs a *survey* of that server. This is the policy discovery: what
 //! kind of directory it is, which lockout policies it has, and which attributes it hides.
@@ -66,26 +66,28 @@ use crate::metrics::{AccountRead, AccountReads, Metrics};
 const MESSAGE_ID: u32 = 0x7FFF_FFB5;
 /// The most entries of one answer that are kept.
 const MAX_ENTRIES: usize = 200;
-/// Samba counts a time limit from the last full second, so it would end a search with the limit 1 at the next one.
+/// Samba counts a time limit from the last full second, so with a limit of 1 it would end a search at the next full
+/// second.
 const MIN_TIME_LIMIT_SECONDS: u32 = 2;
-/// Longer than the usual interval of a scrape.
+/// How long the warning about too many logins is shown. Longer than the usual scrape interval.
 const TOO_MANY_LOGINS_SHOW_FOR: Duration = Duration::from_secs(60);
 
-/// Reads accounts as `directory` of the configuration says. All workers share it.
+/// Reads accounts as configured in `directory`. All workers share it.
 pub struct Reader {
-    /// `None`: anonymous.
+    /// The service account, or `None` if accounts are read anonymously.
     login: Option<Arc<ReaderAccount>>,
     servers: ServerSet,
     /// By name of the upstream.
     locations: HashMap<String, String>,
-    /// True if it only tests the servers of a change that waits.
+    /// True if this reader only tests the servers of a pending configuration change.
     is_trial: bool,
-    /// True from a change of the servers until one of them accepts a password. Until then, a password gets a new attempt
-    /// even if the former servers have rejected it, because its file may have arrived before the change.
+    /// True from a change of the servers until one of them accepts a password. Until then, a password gets a new
+    /// attempt even if the former servers have rejected it, because the password file may have arrived before the
+    /// change.
     is_move_open: AtomicBool,
     /// True once a regular survey has ended, even if it has reached no server and so has left no result.
     has_tried_survey: AtomicBool,
-    /// `None`: nobody else has the password.
+    /// `None` if no other member uses the password.
     coordinator: OnceLock<Arc<dyn Coordinator>>,
     /// The name of the server with the best priority.
     preferred: Mutex<Option<Arc<str>>>,
@@ -99,13 +101,13 @@ pub struct Reader {
     /// By name of the server.
     surveys: Mutex<HashMap<Arc<str>, Survey>>,
     roles: Mutex<Roles>,
-    /// A reload keeps them.
+    /// The lockouts that came earlier than the assumed policy predicts. They survive a reload.
     to_recheck: Arc<AccountsToRecheck>,
-    /// By name of the server. A reload keeps them.
+    /// The names that log in without a visible entry, by server name. They survive a reload.
     invisible: Arc<Mutex<HashMap<Arc<str>, InvisibleLogins>>>,
-    /// A reload keeps them.
+    /// The lockouts that came earlier than the assumed policy predicts. They survive a reload.
     early_lockouts: Arc<Mutex<EarlyLockouts>>,
-    /// By name of the server, for those that do not tell their time. A reload keeps them.
+    /// The measured clock offsets, by server name, for servers that do not report their time. They survive a reload.
     measured_clocks: Arc<Mutex<HashMap<Arc<str>, ClockLead>>>,
     /// When an account last had too many logins in flight.
     too_many_logins_at: Mutex<Option<ProcessTick>>,
@@ -184,20 +186,20 @@ impl Reader {
         &self.configured.base_dns
     }
 
-    /// Sets who is asked before a password of the reader account is tried that may be wrong.
+    /// Sets the coordinator that is asked before a service account password that may be incorrect is tried.
     pub fn coordinate(&self, coordinator: Arc<dyn Coordinator>) {
         let _ = self.coordinator.set(coordinator);
     }
 
-    /// Sets the server at which the password of the reader account has an attempt of its own.
+    /// Sets the preferred server, at which the service account's password gets a separate attempt.
     pub(super) fn prefer(&self, server: Option<Arc<str>>) {
         *self.preferred.lock() = server;
     }
 
     /// Reads the state of the account with this bind name, within `limit`.
     ///
-    /// `connection` must have no outstanding operation. It belongs to the reader account afterwards, so only a bind may
-    /// follow, or an anonymous one before anything else.
+    /// `connection` must have no outstanding operation. Afterwards it is bound as the service account, so the next
+    /// request must be a bind: a client's bind, or an anonymous bind before any other operation.
     ///
     /// # Errors
     /// After [`ReadError::Exchange`] the connection cannot be used any more.
@@ -225,7 +227,7 @@ impl Reader {
     ) -> Result<AccountState, ReadError> {
         let (directory, controller) = self.begin_read(connection, budget).await?;
         let server = connection.target.name.clone();
-        // Taken before the answer, so that a change just now never looks old.
+        // Read the time before the answer arrives, so that a change made just now never looks old.
         let (is_clock_known, now) = (self.clock_lead(&server, &directory).is_some(), self.time_of(&server, &directory));
         let mut inquiry = Inquiry { reader: self, connection, deadline: budget.deadline, directory: directory.clone() };
         let account = inquiry.find(name).await?;
@@ -271,7 +273,7 @@ impl Reader {
         connection: &mut UpstreamConnection,
         budget: TimeBudget,
     ) -> Result<Arc<Directory>, ReadError> {
-        // First, so that a refused reader account is reported as such.
+        // Log in first, so that a rejected service account is reported as such.
         self.log_in(connection, budget.deadline).await?;
         match self.directory(&connection.target.name) {
             Some(directory) => Ok(directory),
@@ -300,7 +302,7 @@ impl Reader {
         self.clock.now().after(limit)
     }
 
-    /// Returns the name of the reader account, or an empty one if it is anonymous.
+    /// Returns the name of the service account, or an empty one if it is anonymous.
     fn name(&self) -> &str {
         self.login.as_ref().map_or("", |login| &login.account.name)
     }
@@ -365,7 +367,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_search_gets_half_of_the_time_but_never_one_second() {
+    fn a_search_gets_half_of_the_remaining_time_but_at_least_two_seconds() {
         let limits = [0, 500, 3_000, 10_000].map(|millis| time_limit_seconds(Duration::from_millis(millis)));
         assert_eq!(limits, [2, 2, 2, 5]);
     }

@@ -11,7 +11,7 @@ use crate::clock::Clock;
 const DAY: Duration = Duration::from_secs(86_400);
 const URGENT_DAYS: u32 = 14;
 
-/// Returns the warning if the expiry is at most so many days away.
+/// Returns the warning if the expiry is at most the given number of days away.
 pub fn warning(directory: &Directory, days: u32, clock: Clock) -> Option<String> {
     let Expiry { at, is_of_password } = directory.own_expiry?;
     let date = rfc3339(at.unix_seconds());

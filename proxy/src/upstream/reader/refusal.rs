@@ -1,4 +1,4 @@
-//! Says in words why a directory refuses the reader account.
+//! Explains why a directory rejects the service account.
 
 use std::fmt;
 
@@ -11,7 +11,8 @@ use crate::upstream::health::failed_logins::lacks_logon_server;
 const STRONGER_AUTH_REQUIRED: u32 = 8;
 const INVALID_DN_SYNTAX: u32 = 34;
 
-/// A directory's refusal of the reader account. It has none of the directory's words, because those may hold names.
+/// A directory's rejection of the service account. It contains none of the directory's message text, because that may
+/// contain names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Refusal {
     pub code: u32,
@@ -63,7 +64,8 @@ const DIAGNOSTIC_MARKERS: [(&str, Reason); 21] = [
     ("no such suffix", Reason::NoSuchAccount),
 ];
 
-/// Returns what a refusal of anybody's bind says about the account. A bare 49 says nothing, although it may hide a lock.
+/// Returns what the rejection of any user's bind says about the account. A bare 49 says nothing, although it may hide a
+/// lockout.
 pub fn obstacle_in(verdict: &Verdict) -> Option<Obstacle> {
     match Refusal::of(verdict.code(), Some(verdict)).reason {
         Reason::Locked => Some(Obstacle::Locked),
@@ -114,7 +116,7 @@ impl Refusal {
         Self { code, reason }
     }
 
-    /// Returns true if the password must be changed. Some directories say so beside a success.
+    /// Returns true if the password must be changed. Some directories report this along with a successful result.
     pub(super) fn must_change_password(self) -> bool {
         self.reason == Reason::MustChange
     }

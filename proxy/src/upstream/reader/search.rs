@@ -1,4 +1,5 @@
-//! Searches with the reader account, for people who ask about others. Logins do not wait for them.
+//! Runs searches as the service account when a person, such as help desk staff, looks up users. Logins do not wait for
+//! these searches.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,11 +22,12 @@ pub struct Found {
     /// The time of the searches, by the directory's clock.
     pub now: DirectoryTime,
     pub entries: Vec<Entry>,
-    /// How many of them each search has returned.
+    /// The number of entries that each search has returned.
     pub counts: Vec<usize>,
     /// True if the directory may have more entries than it returned.
     pub truncated: bool,
-    /// Set if that is because it has not looked at all entries, and not because too many match.
+    /// Set if the result is truncated because the directory has not examined all entries, and not because too many
+    /// match.
     pub cut_by: Option<SearchLimit>,
 }
 

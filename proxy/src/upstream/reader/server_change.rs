@@ -1,8 +1,8 @@
 //! Decides whether a change of the servers gives the service account's password a new attempt.
 //!
-//! A rejection holds while a server that has given it stays configured. Otherwise, each edit of the server list would
-//! add failures until the account is locked. Once all those servers are gone, the password may be meant for the new ones.
-//! The exception is a standby that takes over from the server that has accepted the password.
+//! A rejection stays in effect while the server that returned it is configured. Otherwise, each edit of the server list
+//! would add failures until the account is locked. Once all those servers are gone, the password may be meant for the
+//! new ones. The exception is a standby that takes over from the server that has accepted the password.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -105,8 +105,8 @@ impl Reader {
     }
 }
 
-/// The service account's logins at the servers of a change that waits. They are kept apart from those at the active
-/// servers, where a rejection would end account state tracking, and they outlast each repetition of the check.
+/// The service account's logins at the servers of a pending configuration change. They are kept apart from those at the
+/// active servers, where a rejection would end account state tracking, and they outlast each repetition of the check.
 #[derive(Default)]
 pub struct Trial(Mutex<Option<(ServerSet, Arc<ReaderAccount>)>>);
 
@@ -135,7 +135,7 @@ impl Trial {
         accounts.flat_map(|account| change.rejections(account)).map(|(_, refusal)| refusal.to_string()).min()
     }
 
-    /// Keeps the reader of an applied change from repeating an attempt of the trial.
+    /// Passes the trial's rejections to the reader of the applied change, so that it does not repeat those attempts.
     pub fn pass_rejections_to(&self, reader: &Reader, change: &ServerChange<'_>) {
         if let Some(((_, tried), login)) = self.0.lock().as_ref().zip(reader.login.as_ref()) {
             for (server, refusal) in change.rejections(tried) {

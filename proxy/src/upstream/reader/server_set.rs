@@ -9,7 +9,8 @@ use crate::config::Upstream;
 pub(super) struct ServerSet(pub(super) [u8; 32]);
 
 impl ServerSet {
-    /// Identifies the attempt of a trial, whose failure at a server that was still empty must not outlast it.
+    /// Identifies the attempt of a trial separately, so that a failure at a server that was still empty does not
+    /// outlast the trial.
     pub(super) fn on_trial(self) -> Self {
         Self(blake3::hash(&self.0).into())
     }

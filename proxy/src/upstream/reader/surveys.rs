@@ -32,7 +32,7 @@ pub(super) enum Survey {
     },
 }
 
-/// The right to log in for a survey. Dropping it passes it on.
+/// The turn to log in for a survey. Dropping it passes the turn to the next survey.
 pub(in crate::upstream) type Turn = oneshot::Sender<()>;
 
 /// A failed survey is repeated after this time.
@@ -89,7 +89,7 @@ impl Reader {
         }
     }
 
-    /// Returns what the last survey found out about the access to accounts, with [`READER`] in place of the reading
+    /// Returns what the last survey found out about the access to accounts, with [`READER`] in place of the service
     /// account's name, or `None` if there was none yet.
     pub fn public_access(&self, upstream: &str) -> Option<Access> {
         Some(match self.surveys.lock().get(upstream)? {
@@ -154,7 +154,7 @@ impl Reader {
         }
     }
 
-    /// Lets one session ask while the others wait for its answer.
+    /// Lets one session run the survey while the others wait for its result.
     ///
     /// After a failed survey, reads fail at once for a while, so that not every login waits for a slow directory. But
     /// the first login gives a survey only half a second. If that was too short, it says nothing about a read that has

@@ -1,8 +1,8 @@
-//! The accounts that have shown what the survey's sample did not.
+//! The accounts whose reads have revealed something that the survey's sample missed.
 //!
-//! The client chooses which account is read, so a read changes nothing that is said about a server. It only names the
-//! account to the survey, which reads it again for itself. An entry counts only within the base DNs, and for a gap only
-//! after a login. Otherwise, any client could raise the alarm with the DN of a contact.
+//! The client chooses which account is read, so a read does not change what is reported about a server. It only names
+//! the account to the survey, which reads it again for itself. An entry counts only within the base DNs, and for a gap
+//! in protection only after a login. Otherwise, any client could raise the alarm with the DN of a contact.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(super) enum Finding {
 
 #[derive(Default)]
 pub(super) struct AccountsToRecheck {
-    /// By name of the server, a bind name of one account for each finding.
+    /// For each server name and each finding, the bind name of one account that shows the finding.
     known: Mutex<HashMap<Arc<str>, BTreeMap<Finding, String>>>,
     /// Asks for a survey.
     pub(super) survey_request: Notify,

@@ -55,8 +55,8 @@ impl Routing {
         }
     }
 
-    /// Notes that a server has refused a password that was right before. That is known only after the negative cache has
-    /// learned from the answer.
+    /// Notes that a server has rejected a known-good password. That is known only after the negative cache has learned
+    /// from the answer.
     pub fn report_good_password_refused(&self, target: &Target, address: &Address, bind: &Bind, is_distrusted: bool) {
         let (login, now) = (hash_of(bind), self.now());
         target.observe(address, Observation::RefusedGoodPassword { login, is_distrusted, now });
@@ -69,8 +69,8 @@ impl Routing {
         if let ExchangeError::Timeout(limit) = *error {
             let policy = &targets.policy.health_check;
             address.note_suspicious_bind(bind, BindAnswer::none_within(limit));
-            // It counts towards an outage only if the server has answered nothing else meanwhile. Otherwise three people
-            // who do not confirm their second factor would take down a server that is serving everybody else.
+            // A timeout counts toward an outage only if the server has answered nothing else meanwhile. Otherwise three
+            // people who do not confirm their second factor would take down a server that is serving everybody else.
             if target.state.answer_count() == outcome.answers_before {
                 target.record_health(Err(Some(silence(limit))), policy);
                 target.observe(address, Observation::Failed { failure: Failure::Timeout, policy, now });
@@ -84,7 +84,8 @@ impl Routing {
         address.note_broken_connection(now);
     }
 
-    /// Logs the answer when it has become frequent. Without a better server to compare with, nothing else would tell.
+    /// Logs the "no logon server" answer when it has become frequent. Without a better server to compare with, nothing
+    /// else would report it.
     #[cold]
     fn report_no_logon_server(&self, target: &Target, address: &Address, bind: &Bind) {
         let was_watched = target.state.watches_logins();

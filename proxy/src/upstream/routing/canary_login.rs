@@ -1,6 +1,6 @@
-//! What it means for the primary when a standby refuses a write. If the primary is down, it is checked more often. If
-//! it looks empty, the writer's next login goes there as a canary, and may show that it only hides its entries. The
-//! rules are in [`crate::upstream::health::canary_login`].
+//! Reacts when a standby rejects a write. If the primary is down, it is checked more often. If the primary looks empty,
+//! that client's next login goes there as a canary, and may show that it only hides its entries. The rules are in
+//! [`crate::upstream::health::canary_login`].
 
 use std::sync::Arc;
 
@@ -22,7 +22,8 @@ impl Routing {
         }
     }
 
-    /// Returns true if the next login of this writer, whom `standby` has refused, will try a better server that looks empty.
+    /// Returns true if the next login of this client, whose write `standby` has rejected, will go to a better server
+    /// that looks empty.
     pub fn choose_canary(&self, name: &[u8], standby: &Target) -> bool {
         let (targets, name, now) = (self.targets(), NameHash::of(name), self.now());
         targets
@@ -87,8 +88,9 @@ impl Routing {
         own.connection.shows_entry(name, limit).await.unwrap_or(false)
     }
 
-    /// Reads the denied entries with the rights of the writer, if it has logged in. The login alone proves nothing,
-    /// because the `rootdn` can log in at an empty server. Returns false unless the writer is logged in on `own`.
+    /// Reads the entries that the server reports as missing, with the rights of the client that needs to write (the
+    /// writer). The login alone proves nothing, because the `rootdn` can log in at an empty server. Returns false
+    /// unless the writer is logged in on `own`.
     pub async fn finish_canary_login(&self, own: &mut ExclusiveConnection, bind: &Bind, has_logged_in: bool) -> bool {
         if bind.method() != Method::Password {
             return true;

@@ -120,7 +120,7 @@ impl Routing {
         self.record_connect_failure(target, &CheckError::Connect(ConnectError::Timeout(head_start)));
         let (targets, now) = (self.targets(), self.now());
         let (failure, policy) = (Failure::Timeout, &targets.policy.health_check);
-        // The attempt has not tried the sick addresses, so it says nothing about them.
+        // The attempt has not tried the degraded addresses, so it says nothing about them.
         for address in target.state.addresses.listed().iter().filter(|it| it.health().sickness().is_none()) {
             target.observe(address, Observation::Failed { failure, policy, now });
         }

@@ -1,4 +1,4 @@
-//! Sends a login that has failed at one server to another, to find out whose fault that was.
+//! Sends a login that has failed at one server to another, to find out whether the server or the password was at fault.
 //!
 //! The proxy never repeats a bind, because the directory might count it twice. So the redispatch happens when the
 //! client itself sends the same name and password again. The rules are in [`crate::upstream::health::failed_logins`].

@@ -1,8 +1,9 @@
-//! Gives each bind name a directory server of its own, by weighted rendezvous hashing. Pure.
+//! Assigns each bind name to one directory server, by weighted rendezvous hashing. Does no I/O.
 //!
-//! Most directories count failed binds on each server separately, so all binds of a name should go to the same one. When
-//! a server goes, comes or changes its weight, only the names that must move do. All members of a cluster compute the
-//! same without asking each other, so a release that changes these hashes makes them disagree during its rollout.
+//! Most directories count failed binds on each server separately, so all binds of a name should go to the same one.
+//! When a server is removed, added, or reweighted, as few names as possible move. All members of a cluster compute the
+//! same assignment without asking each other, so a release that changes these hashes makes them disagree during its
+//! rollout.
 
 use bindproxy_core::account::AccountId;
 
@@ -35,7 +36,7 @@ impl NameHash {
         x = (x ^ (x >> 33)).wrapping_mul(0xFF51_AFD7_ED55_8CCD);
         x = (x ^ (x >> 33)).wrapping_mul(0xC4CE_B9FE_1A85_EC53);
         x ^= x >> 33;
-        // 52 bits and a half are exact in an f64 and never 0 or 1.
+        // A 52-bit integer plus 0.5 is exact in an f64, and the result is never 0 or 1.
         ((x >> 12) as f64 + 0.5) / (1_u64 << 52) as f64
     }
 }

@@ -1,4 +1,4 @@
-//! Orders the upstreams by strategy, health and load. Pure.
+//! Orders the upstreams by strategy, health and load. Does no I/O.
 
 pub mod affinity;
 
@@ -118,13 +118,13 @@ mod tests {
     }
 
     #[test]
-    fn priority_comes_before_weight_and_down_ones_are_left_out() {
+    fn priority_comes_before_weight_and_servers_that_are_down_are_omitted() {
         let all = [candidate(1, 100, true, 0), candidate(0, 1, true, 9), candidate(0, 1, false, 0)];
         assert_eq!(order(Strategy::Priority, &all, None, 0, &mut rng()), [1, 0]);
     }
 
     #[test]
-    fn last_resorts_come_last_in_every_strategy() {
+    fn servers_with_weight_zero_come_last_in_every_strategy() {
         let all = [candidate(0, 0, true, 0), candidate(5, 1, true, 50)];
         for strategy in [Strategy::Priority, Strategy::RoundRobin, Strategy::LeastConnections, Strategy::Affinity] {
             assert_eq!(order(strategy, &all, None, 3, &mut rng()), [1, 0], "{strategy:?}");
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_priorities_share_by_weight() {
+    fn servers_of_equal_priority_share_clients_by_weight() {
         let all = [candidate(0, 3, true, 0), candidate(0, 1, true, 0)];
         let mut rng = rng();
         // Without a name, as for anonymous operations, Affinity does the same as Priority.
@@ -151,13 +151,13 @@ mod tests {
     }
 
     #[test]
-    fn least_connections_weighs_the_load() {
+    fn least_connections_compares_connection_counts_relative_to_weight() {
         let all = [candidate(0, 2, true, 3), candidate(0, 1, true, 2)];
         assert_eq!(order(Strategy::LeastConnections, &all, None, 0, &mut rng()), [0, 1]);
     }
 
     #[test]
-    fn names_are_shared_out_by_weight_within_a_priority() {
+    fn names_are_distributed_by_weight_within_a_priority() {
         let orders = affinity(&servers(&[(0, 3), (0, 1), (1, 100), (0, 0)]));
         let first = orders.iter().filter(|order| order[0] == 0).count();
         assert!((1_440..=1_560).contains(&first), "{first} of 2,000 for weight 3 of 4");
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_names_of_a_server_that_is_down_move() {
+    fn when_a_server_goes_down_only_its_names_move() {
         let mut servers = servers(&[(0, 1), (0, 2), (0, 3), (1, 1), (0, 0)]);
         let before = affinity(&servers);
         for down in 0..servers.len() {
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn more_weight_takes_names_and_moves_no_others() {
+    fn raising_a_weight_moves_names_only_to_that_server() {
         let (before, after) =
             (affinity(&servers(&[(0, 1), (0, 1), (0, 1)])), affinity(&servers(&[(0, 1), (0, 1), (0, 2)])));
         let moved = before.iter().zip(&after).filter(|(before, after)| before[0] != after[0]);

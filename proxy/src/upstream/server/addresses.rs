@@ -23,7 +23,7 @@ const LAST_HEARD_RESOLUTION_MILLISECONDS: u64 = 100;
 
 /// A request that is sent to a server after a long silence still gets this time for its answer.
 pub const MIN_WAIT_FOR_SILENT_SERVER: Duration = Duration::from_secs(1);
-/// The time in which an open connection is tested at a server that takes no new ones.
+/// The time within which an open connection is tested at a server that accepts no new connections.
 const SIGN_OF_LIFE_TIME: Duration = Duration::from_secs(10);
 
 /// One address, as all workers see it.
@@ -41,7 +41,7 @@ pub struct Address {
     connections: AtomicU32,
     /// When a connection that serves clients last received something.
     last_heard: AtomicU64,
-    /// When a connection last broke under a request. Whatever broke it may have taken the idle ones too.
+    /// When a connection last broke under a request. Whatever broke it may have broken the idle connections too.
     last_break: AtomicU64,
     pub after_refusal: AfterRefusal,
     pub distance: Distance,
@@ -70,7 +70,7 @@ struct Known {
     former: Vec<Arc<Address>>,
     /// True if DNS has said since that the name does not exist.
     is_name_gone: bool,
-    /// The one at which the last connection was made.
+    /// The address of the last successful connection.
     preferred: Option<SocketAddr>,
 }
 
@@ -121,7 +121,7 @@ impl Address {
         !self.is_healthy() && self.health().sickness().is_some_and(Sickness::lacks_entries)
     }
 
-    /// Returns true if it answers for its rootDSE, but not for its base entry.
+    /// Returns true if the server answers reads of its rootDSE, but not of its base entry.
     pub fn is_stalled(&self) -> bool {
         !self.is_healthy() && matches!(self.health().sickness(), Some(Sickness::BaseUnanswered(_)))
     }
@@ -180,7 +180,8 @@ impl Address {
         *self.safe_idle_time.lock() = SafeIdleTime::default();
     }
 
-    /// Returns true if it has failed, or if a connection has broken and no client has heard from it since.
+    /// Returns true if the address has failed, or if a connection has broken and no client has received anything from
+    /// it since.
     pub(in crate::upstream) fn has_recent_failure(&self) -> bool {
         self.has_break_since(self.last_heard()) || self.health().has_recent_failure()
     }
@@ -190,8 +191,8 @@ impl Address {
         now.since(self.last_heard().max(self.health().last_checked().unwrap_or_default()))
     }
 
-    /// Returns true if it rejects new connections, and serves no client on an open one either. A server at its limit of
-    /// connections still does, and any client can bring a server to that limit.
+    /// Returns true if the address refuses new connections, and serves no client on an open one either. A server at its
+    /// connection limit still serves open connections, and any client can bring a server to that limit.
     fn is_gone(&self, now: ProcessTick) -> bool {
         let is_silent = self.silence(now) >= MAX_SERVER_PAUSE;
         let health = self.health();
@@ -200,8 +201,8 @@ impl Address {
         health.rejects_connections() && (!may_serve || health.is_untrusted())
     }
 
-    /// Returns true if it has left requests unanswered for longer than a pause lasts. The time since its last answer does
-    /// not show that, because it may have had nothing to do.
+    /// Returns true if the server has left requests unanswered for too long to be merely pausing. The time since its
+    /// last answer does not show that, because it may have had no requests.
     pub fn has_outlasted_pause(&self, now: ProcessTick) -> bool {
         let since = self.health().unanswered_since();
         since.is_some_and(|since| now.since(since).min(self.silence(now)) >= MAX_SERVER_PAUSE)
@@ -213,7 +214,8 @@ impl Address {
         self.silence(now) >= MAX_SERVER_PAUSE && self.health().has_recent_failure() && now.since(since) >= patience
     }
 
-    /// Returns true if it will soon be given up, unless an open connection shows that it still serves its clients.
+    /// Returns true if the address will soon count as unreachable, unless an open connection shows that it still serves
+    /// its clients.
     pub(in crate::upstream) fn needs_sign_of_life(&self, now: ProcessTick) -> bool {
         self.silence(now) + SIGN_OF_LIFE_TIME >= MAX_SERVER_PAUSE && self.health().has_recent_failure()
     }
@@ -299,7 +301,7 @@ impl Addresses {
         same.map(|address| *address = former.clone()).is_some()
     }
 
-    /// Returns false if all addresses are down or sick.
+    /// Returns false if all addresses are down or degraded.
     pub fn may_be_healthy(&self) -> bool {
         let known = self.0.lock();
         known.listed.is_empty() || known.listed.iter().any(|address| address.is_healthy())
@@ -314,7 +316,7 @@ impl Addresses {
     }
 
     /// Returns true if an attempt to connect would only make its client wait: all addresses are failing, and one has
-    /// been silent for longer than a pause lasts. An address that refuses connections keeps nobody waiting, so that
+    /// been silent for too long to be merely pausing. An address that refuses connections keeps nobody waiting, so that
     /// alone is no reason to stop trying. It is also true for a name that has never resolved.
     pub(super) fn are_long_silent(&self, now: ProcessTick) -> bool {
         let listed = self.listed();

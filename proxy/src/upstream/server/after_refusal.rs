@@ -1,4 +1,4 @@
-//! Remembers what a server does with a connection after it has refused a search on it. Pure.
+//! Records what a server does with a connection after it has rejected a search on it. Does no I/O.
 //!
 //! GLAuth answers the search and then closes the connection, so a bind that is sent next is lost.
 
@@ -27,7 +27,8 @@ impl AfterRefusal {
         self.0.load(Ordering::Relaxed) == Behavior::Closes as u8
     }
 
-    /// Has the next refusal show the habit again. The server may have been replaced.
+    /// Forgets the observed behavior, so that the next rejected search determines it again. The server may have been
+    /// replaced.
     pub fn forget(&self) {
         self.0.store(0, Ordering::Relaxed);
     }

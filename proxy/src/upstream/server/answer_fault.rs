@@ -14,7 +14,8 @@ const SSF_TOO_LOW_TEXT: &[u8] = b"Minimum SSF not met";
 pub enum AnswerFault {
     /// The server checks no password on such a connection.
     NeedsEncryption { result: u32 },
-    /// A 49 that is not remembered. `rule` would remember it, and has neither name nor password in it.
+    /// A result 49 that is not cached because no rule matches it. `rule` is a suggested rule that would cache it, and
+    /// contains neither name nor password.
     UnknownRefusal { rule: String },
     /// The password policy control may say that the account is locked, or that its password must be changed.
     /// `is_added` is true if only the proxy has asked for it.
@@ -91,7 +92,7 @@ impl AnswerFault {
     }
 }
 
-/// Returns a rule for the words in front of the first one that may be about the client.
+/// Returns a rule that matches the diagnostic text up to the first word that may be specific to the client.
 fn rule(text: &str, login: &str, password: &str) -> String {
     if text.is_empty() {
         return "{code: 49, diagnostic: '', action: Cache}".to_owned();
@@ -118,7 +119,7 @@ mod tests {
     use super::rule;
 
     #[test]
-    fn a_rule_holds_neither_name_nor_password() {
+    fn a_suggested_rule_contains_neither_name_nor_password() {
         for (text, words) in [
             ("Incorrect password", "Incorrect password"),
             ("ERR_229 Cannot authenticate user uid=amoreau,dc=corp", "ERR_229 Cannot authenticate user"),

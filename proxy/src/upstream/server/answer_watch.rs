@@ -12,11 +12,12 @@ use crate::codec::code;
 use crate::log_throttle::LogThrottle;
 use crate::upstream::select::affinity::NameHash;
 
-/// How long an unknown refusal is reported. Its text may have been about one locked account whose owner never tries
-/// again, so the report cannot wait for an answer that ends it.
+/// How long an unrecognized rejection is reported. Its text may have been about one locked account whose user never
+/// tries again, so the report cannot wait for an answer that clears it.
 const UNKNOWN_REFUSAL_SHOWN_FOR: Duration = Duration::from_secs(3_600);
 
-/// The place of the latest unknown refusal of a real account, which invented names must not replace.
+/// The index for the latest unrecognized rejection of a real account, which rejections of invented names must not
+/// replace.
 const OF_ACCOUNT: usize = AnswerFault::KINDS;
 
 type Sightings = [Option<Sighting>; AnswerFault::KINDS + 1];
@@ -51,7 +52,7 @@ impl Sighting {
     /// Returns whether this later answer, which has no fault, shows that the cause is gone.
     fn is_ended_by(&self, result: u32, name: NameHash) -> bool {
         // Only the same name counts. A server may answer a mistyped name with a plain 49 while it still gives the
-        // faulty answer for its real accounts, and a typing error would then clear the warning.
+        // faulty answer for its real accounts, and a typo would then clear the warning.
         let is_refused_as_usual = result == code::INVALID_CREDENTIALS && name == self.name;
         match self.fault {
             AnswerFault::NeedsEncryption { result: _ } => result == code::SUCCESS || is_refused_as_usual,

@@ -1,5 +1,5 @@
 //! The logged-in sessions that have a connection of their own to one server and could share one, and the order in which
-//! they are asked to when connections are short. They belong to all workers.
+//! they are asked to share when connections are scarce. They belong to all workers.
 //!
 //! A session that has given up its connection cannot get one back, because the proxy has no password. So as few as
 //! possible are asked, and those of the largest groups first.
@@ -14,7 +14,8 @@ use std::time::Duration;
 use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
-/// A session that still has requests to finish this long after it was asked is busy, and another is asked besides it.
+/// A session that still has requests to finish this long after it was asked to share counts as busy, and another
+/// session is asked as well.
 const BUSY_AFTER: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -63,7 +64,7 @@ pub struct Demand {
     pub excess: usize,
     /// A group with no more members than this saves nothing by sharing.
     pub group_connections: usize,
-    /// A younger login is not asked yet, and no smaller group is asked in its place.
+    /// A more recent login is not asked to share yet, and no smaller group is asked in its place.
     pub min_age: Duration,
 }
 
@@ -83,8 +84,8 @@ impl Candidates {
         self.inner.lock().entries.values().any(|entry| entry.size() > group_connections && !entry.is_busy(now))
     }
 
-    /// Asks as many sessions as `demand` needs, in their order, and takes back the request to all others. Returns false
-    /// if there is no such session.
+    /// Asks as many sessions to share as `demand` needs, in their order, and withdraws the request from all others.
+    /// Returns false if there is no such session.
     pub fn ask(&self, demand: Demand, now: ProcessTick) -> bool {
         let mut inner = self.inner.lock();
         let mut ranked = Vec::new();
@@ -147,7 +148,7 @@ impl Candidate {
         self.signals.session.get_or_init(|| session.clone());
     }
 
-    /// Puts the session behind all that have not called this.
+    /// Moves the session behind all sessions that have not called this method.
     pub fn go_last(&self) {
         if !self.signals.is_last.swap(true, Ordering::Relaxed) {
             self.signals.is_asked.store(false, Ordering::Relaxed);
@@ -179,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_logins_of_the_largest_group_are_asked_and_no_more_than_needed() {
+    fn the_oldest_logins_of_the_largest_group_are_asked_to_share_and_no_more_than_needed() {
         let candidates = Arc::default();
         let (small, large) = (group(&candidates, 3, 0), group(&candidates, 5, 0));
         assert!(ask(&candidates, 2, 500));
@@ -191,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_that_would_save_nothing_is_never_asked() {
+    fn a_group_that_would_save_no_connection_is_never_asked_to_share() {
         let candidates = Arc::default();
         let pair = group(&candidates, 2, 0);
         assert!(!ask(&candidates, 2, 500) && !candidates.can_free_connection(2, ProcessTick(500)));
@@ -199,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_group_is_not_asked_in_place_of_new_logins_of_a_large_one() {
+    fn a_small_group_is_not_asked_to_share_in_place_of_recent_logins_of_a_large_group() {
         let candidates = Arc::default();
         let (small, large) = (group(&candidates, 3, 0), group(&candidates, 5, 1_000));
         assert!(ask(&candidates, 1, 1_499));
@@ -209,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn sessions_that_go_last_are_asked_after_those_of_smaller_groups() {
+    fn sessions_marked_to_share_last_are_asked_after_those_of_smaller_groups() {
         let candidates = Arc::default();
         let (small, large) = (group(&candidates, 3, 0), group(&candidates, 4, 0));
         large[..3].iter().for_each(Candidate::go_last);
@@ -218,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_that_has_not_run_since_it_was_asked_is_not_busy() {
+    fn a_session_that_has_not_run_since_it_was_asked_to_share_does_not_count_as_busy() {
         let candidates = Arc::default();
         let members = group(&candidates, 4, 0);
         members[0].keeps_connection(Waker::noop());
@@ -228,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_busy_session_does_not_keep_the_next_from_being_asked() {
+    fn a_busy_session_does_not_keep_the_next_from_being_asked_to_share() {
         let candidates = Arc::default();
         let mut members = group(&candidates, 4, 0);
         ask(&candidates, 1, 500);

@@ -1,4 +1,4 @@
-//! How many connections a server may get, and whether they are short.
+//! How many connections a server may get, and whether they are scarce.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -61,7 +61,7 @@ impl Capacity {
         self.waiting.load(Ordering::Relaxed) > 0
     }
 
-    /// Returns whether clients that stay connected keep nine tenths of the connections that they may.
+    /// Returns whether clients that stay connected use nine tenths of the connections that they are allowed to keep.
     pub fn is_nearly_full(&self) -> bool {
         let usage = self.slots.usage();
         usage.kept >= usage.nearly_all
@@ -74,8 +74,8 @@ impl Capacity {
 
     /// Returns how many connections sharing should free.
     ///
-    /// Sessions that wait count only if clients that stay are the cause. A storm of logins passes by itself, and must
-    /// not cost a small pool its connections.
+    /// Waiting sessions count only if the shortage is caused by clients that stay connected. A burst of logins passes
+    /// by itself, and must not make an application's small pool lose its connections.
     pub fn excess(&self) -> u32 {
         let usage = self.slots.usage();
         let configured = self.sharing_threshold.load(Ordering::Relaxed);

@@ -1,8 +1,9 @@
-//! Learns whether a server is far away, and for how long a connection to it may be idle without needing a probe. Pure.
+//! Learns whether a server is far away, and for how long a connection to it may be idle without needing a probe. Does
+//! no I/O.
 //!
 //! Behind a VPN, the time of a login is almost all round trips. The proxy then works ahead to save some, for example by
-//! logging in the reader account before it is needed. At a near server that would gain nothing, and cost it operations,
-//! unless its password hash makes every bind slow.
+//! logging in the service account before it is needed. At a near server that would gain nothing, and cost it
+//! operations, unless its password hash makes every bind slow.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
@@ -15,14 +16,14 @@ const MIN_FAR_LATENCY: Duration = Duration::from_millis(20);
 /// It takes this many slow answers to count as far away, because a single one may come from a busy machine.
 const MIN_SLOW_ANSWERS: u8 = 3;
 const FAST: u8 = u8::MAX;
-/// No longer idle time counts as safe. This is below the timeouts of the usual firewalls and load balancers, in case
-/// one connection has survived only because it takes another route.
+/// The upper bound for an idle time that counts as safe. It is below the timeouts of the usual firewalls and load
+/// balancers, in case one connection has survived only because it takes another route.
 const MAX_SAFE_IDLE_TIME: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Default)]
 pub struct Distance {
     answers: Slowness,
-    /// The service account's logins.
+    /// Whether the service account's logins are slow.
     logins: Slowness,
 }
 
@@ -98,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_is_far_away_while_all_of_several_answers_were_slow() {
+    fn a_server_counts_as_distant_after_several_slow_answers_and_no_fast_one() {
         for (answers, is_far) in
             [(&[40, 40][..], false), (&[40; 3], true), (&[40; 300], true), (&[40, 40, 40, 1, 40, 40, 40], false)]
         {
@@ -109,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_near_server_has_slow_logins_while_all_of_several_logins_were_slow() {
+    fn a_near_server_has_slow_logins_after_several_slow_logins_and_no_fast_one() {
         for (logins, is_slow) in [(&[90, 90][..], false), (&[90; 3], true), (&[90, 1, 90, 90, 90], false)] {
             let distance = Distance::default();
             distance.note_answer(Duration::from_millis(1));
@@ -119,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn an_idle_time_is_safe_if_a_longer_one_was_and_the_connection_of_the_check_is_alive() {
+    fn an_idle_time_is_safe_if_a_longer_one_was_survived_and_the_check_connection_is_alive() {
         let (mut idle_time, seconds) = (SafeIdleTime::default(), Duration::from_secs);
         idle_time.survived(seconds(9));
         idle_time.survived(seconds(5));

@@ -1,4 +1,4 @@
-//! Learns after which idle time a server, or a firewall before it, ends connections. Pure.
+//! Learns after which idle time a server, or a firewall in front of it, closes connections. Does no I/O.
 //!
 //! A server may close an idle connection at the moment when a bind is written to it, and a written bind is never
 //! repeated. So the proxy closes idle connections before the server would.
@@ -32,11 +32,12 @@ struct Close {
 }
 
 impl IdleLimit {
-    /// Records the end of a connection that had been idle for `idle`. Two in a row at about the same age teach a limit.
+    /// Records the end of a connection that had been idle for `idle`. Two consecutive closes after about the same idle
+    /// time establish a limit.
     ///
-    /// The second one counts only if it was still in use after the first had ended. A restart ends all connections at
-    /// once, and those that were opened together have the same age. They would teach a limit of a few seconds, and the
-    /// proxy would replace its idle connections at that pace from then on.
+    /// The second connection counts only if it was still in use after the first had ended. A restart ends all
+    /// connections at once, and those that were opened together have the same age. They would establish a limit of a
+    /// few seconds, and the proxy would replace its idle connections at that pace from then on.
     pub fn observe_close(&mut self, idle: Duration, now: ProcessTick) {
         if idle < MIN_PLAUSIBLE_TIMEOUT || self.last.is_some_and(|last| now.since(last.at) < idle) {
             return;
@@ -82,13 +83,13 @@ mod tests {
     }
 
     #[test]
-    fn two_closes_at_the_same_age_cut_the_idle_timeout_to_four_fifths_of_it_for_an_hour() {
+    fn two_closes_at_the_same_idle_time_limit_idling_to_four_fifths_of_it_for_an_hour() {
         assert_eq!(kept(&[(100, 60)], 200), 600);
         assert_eq!([200, 3_799, 3_800].map(|second| kept(&[(100, 60), (200, 61)], second)), [48, 48, 600]);
     }
 
     #[test]
-    fn a_spare_connection_gets_a_keepalive_just_before_a_short_limit_only() {
+    fn a_spare_connection_gets_a_keepalive_only_just_before_a_short_idle_limit() {
         for (limit, expected) in [(2, Some(1)), (12, Some(10)), (240, Some(238)), (300, None), (600, None)] {
             let first = (0..limit).find(|idle| needs_keepalive(Duration::from_secs(*idle), Duration::from_secs(limit)));
             assert_eq!(first, expected, "{limit}");

@@ -18,8 +18,8 @@ pub struct LoopGuard {
 }
 
 impl LoopGuard {
-    /// Returns how often the upstream was found to lead back to this proxy. A connection opened before the last time
-    /// may end here.
+    /// Returns how often the upstream was found to lead back to this proxy. A connection that was opened before the
+    /// last such finding may lead to this proxy.
     pub fn loops_found(&self) -> u64 {
         self.loops_found.load(Ordering::Relaxed)
     }

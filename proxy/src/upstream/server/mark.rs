@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn members_know_each_others_checks_also_while_the_key_is_rotated() {
+    fn members_recognize_health_checks_of_other_members_even_during_key_rotation() {
         let (old, new) = ([1; 32], [2; 32]);
         let before = CheckMark::of_cluster("mail/corp", &old, None);
         let after = CheckMark::of_cluster("mail/corp", &new, Some(&old));
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_search_of_a_client_is_no_check() {
+    fn a_client_search_is_not_mistaken_for_a_health_check() {
         let mark = CheckMark::of_process(0xABCD);
         for attributes in [&[][..], &["supportedControl"], &["an-attribute-with-32-characters-1", "x"]] {
             assert_eq!(origin(&mark, &build::base_search(1, "", attributes, 0)), None, "{attributes:?}");

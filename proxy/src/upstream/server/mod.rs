@@ -80,7 +80,7 @@ impl Target {
         }
     }
 
-    /// Returns the state of the upstream and an explanation that readers without a token may see.
+    /// Returns the state of the upstream and an explanation that API clients without a token may see.
     pub fn verdict(&self) -> (UpstreamReason, Option<String>) {
         let state = self.state.health().state();
         match (state, self.exhausted()) {

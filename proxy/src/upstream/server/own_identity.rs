@@ -32,7 +32,8 @@ impl OwnIdentityProofs {
         self.hides_login.store(proved.values().any(|hides| *hides), Ordering::Relaxed);
     }
 
-    /// Has every address tested again. A directory that was down may come back with another configuration.
+    /// Clears the results, so that every address is tested again. A directory that was down may come back with another
+    /// configuration.
     pub(super) fn forget(&self) {
         self.proved.lock().clear();
     }

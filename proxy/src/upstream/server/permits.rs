@@ -12,7 +12,7 @@ use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-/// Further waiters are refused at once.
+/// The maximum number of waiting sessions. Further ones are rejected at once.
 pub const MAX_WAITERS: usize = 4_096;
 /// A waiter of another worker is served first only if it has waited longer by at least this much.
 const FAIRNESS_SLACK: Duration = Duration::from_millis(100);
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_local_waiter_is_preferred_within_the_slack() {
+    fn a_waiter_on_the_same_worker_is_preferred_within_the_fairness_slack() {
         let permits = Permits::new(1);
         let _held = permits.try_take().unwrap();
         let _other = permits.wait(1, ProcessTick(0)).unwrap();

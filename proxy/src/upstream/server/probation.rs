@@ -1,4 +1,4 @@
-//! Keeps the failures at a server until it has authenticated a user.
+//! Records the failed binds at a server until it has authenticated a user, so that they can be withdrawn.
 //!
 //! A server that was configured by mistake, such as one of another directory, rejects every correct password. When the
 //! mistake is corrected, these failures must leave the negative cache too, or users stay rejected for a whole TTL.

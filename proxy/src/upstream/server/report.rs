@@ -61,7 +61,7 @@ impl Target {
 
     fn update<R>(&self, address: &Address, change: impl FnOnce(&mut AddressHealth) -> R) -> R {
         let (before, result, after) = address.update(|health| (health.diagnosis(), change(health), health.diagnosis()));
-        // The addresses are read under the server's lock, so that the last of two changes is the one that stays.
+        // The addresses are read under the server's lock, so that the later of two concurrent changes wins.
         self.state.change_health(|health| {
             health.update_from_addresses(self.state.addresses.listed().iter().map(|it| it.health()))
         });
@@ -92,7 +92,7 @@ impl Target {
         }
     }
 
-    /// Notes the result of a request other than a bind. An error at a sick server shows that the sickness affects
+    /// Records the result of a request other than a bind. An error at a degraded server shows that the problem affects
     /// clients that are already connected, so that they should leave too.
     pub fn request_answered(&self, address: &Address, result: u32, now: ProcessTick) {
         if matches!(result, code::BUSY | code::UNAVAILABLE | code::OTHER)

@@ -15,7 +15,7 @@ pub struct RootDse {
     password_policy: AtomicBool,
     /// Set while the rootDSE may be that of Active Directory or Samba, and until it was read.
     active_directory: AtomicBool,
-    /// `None` while they are unknown or hidden.
+    /// The suffixes, or `None` while they are unknown or hidden.
     suffixes: Mutex<Option<Suffixes>>,
 }
 

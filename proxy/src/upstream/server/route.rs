@@ -29,19 +29,20 @@ pub struct Route {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     Current,
-    /// DNS has stopped listing its server, perhaps only in one response, so its clients stay.
+    /// DNS has stopped listing the server, perhaps only in one response, so its clients stay.
     Unlisted {
         since: ProcessTick,
     },
-    /// The configuration no longer allows it, but no other server works, so its clients stay.
+    /// The configuration no longer allows the route, but no other server works, so its clients stay.
     Outdated,
-    /// Its clients must leave.
+    /// The route's clients must leave.
     Retired {
         since: ProcessTick,
         /// The deadline for open paged searches and transactions. `None` if the connection is no longer trusted.
         finish_by: Option<ProcessTick>,
     },
-    /// `bindproxy reload --force` has removed it, so it is closed even if requests are outstanding.
+    /// `bindproxy reload --force` has removed the server, so its connections are closed even if requests are
+    /// outstanding.
     Revoked,
 }
 

@@ -25,9 +25,9 @@ pub struct HeldByClients {
 pub enum SlotKind {
     /// A session that can return the connection between two operations: it is anonymous, or can share one.
     Unauthenticated,
-    /// A bind in flight, after which the client may stay connected. It is served before anonymous sessions. It may
-    /// still fail, so a login that has succeeded can take its room. Otherwise a flood of wrong passwords would leave no
-    /// slot for the right ones.
+    /// A bind in flight, after which the client may stay connected. It is served before anonymous sessions. The bind
+    /// may still fail, so a login that has succeeded can take its slot. Otherwise a flood of incorrect passwords would
+    /// leave no slot for the correct ones.
     Bind,
     /// A session that is logged in or in a SASL exchange. Its connection is never taken away, and it is served before
     /// anonymous sessions.
@@ -213,8 +213,8 @@ impl Inner {
 }
 
 impl SessionSlot {
-    /// Converts the slot to `kind`, for a session that stays. Returns `None` for the slot of a bind whose room other
-    /// logins have taken.
+    /// Converts the slot to `kind`, for a session that stays connected. Returns `None` for the slot of a bind whose
+    /// capacity other logins have taken.
     pub fn pass_to(mut self, kind: SlotKind) -> Option<Self> {
         let mut inner = self.slots.inner.lock();
         let has_room = self.kind != SlotKind::Bind || inner.has_room_for(SlotKind::Login);
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn exhaustion_ends_when_a_tenth_is_free() {
+    fn exhaustion_ends_when_a_tenth_of_the_slots_is_free() {
         let slots = SessionSlots::new(20);
         let mut held = take(&slots, 20, SlotKind::Login);
         assert!(!slots.is_exhausted(), "nobody was refused");
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn logins_that_have_succeeded_take_the_room_of_binds_in_flight_and_no_more() {
+    fn successful_logins_take_the_slots_of_binds_in_flight_without_exceeding_the_limit() {
         let slots = SessionSlots::new(3);
         let binds = take(&slots, 9, SlotKind::Bind);
         let mut logins = take(&slots, 2, SlotKind::Login);
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn a_waiting_login_gets_returned_room_although_a_bind_is_in_flight() {
+    fn a_waiting_login_gets_a_returned_slot_although_a_bind_is_in_flight() {
         let slots = SessionSlots::new(1);
         let _bind = slots.try_take(SlotKind::Bind).unwrap();
         let held = slots.try_take(SlotKind::Login).unwrap();

@@ -72,7 +72,7 @@ impl TargetState {
         })
     }
 
-    /// Returns whether the server is up and not sick.
+    /// Returns whether the server is up and not degraded.
     pub fn is_healthy(&self) -> bool {
         self.is_up() && !self.is_sick.load(Ordering::Relaxed)
     }
@@ -101,7 +101,7 @@ impl TargetState {
         self.watches_suffixes.load(Ordering::Relaxed)
     }
 
-    /// Returns the earliest end of the certificates that the server has shown, in seconds since 1970.
+    /// Returns the earliest expiry time of the certificates that the server has shown, in seconds since 1970.
     pub fn certificate_expiry(&self) -> Option<i64> {
         self.addresses.listed().iter().filter_map(|address| *address.certificate_expiry.lock()).min()
     }
@@ -154,7 +154,7 @@ impl TargetState {
         is_given_up || self.addresses.are_gone(now)
     }
 
-    /// Returns true if the server is skipped only because it denies entries, which it may merely hide.
+    /// Returns true if the server is skipped only because it reports entries as missing, which it may merely hide.
     pub fn may_hide_entries(&self) -> bool {
         self.is_sick.load(Ordering::Relaxed)
             && self.is_up()
@@ -178,8 +178,9 @@ impl TargetState {
         self.addresses.listed().iter().any(|address| address.health().may_be_complete())
     }
 
-    /// Returns true if the server was sick when it last answered, whether it is up or not. An empty replica that stops
-    /// answering for a moment must not move up from the sick servers to those that are down, which are tried first.
+    /// Returns true if the server was degraded when it last answered, whether it is up or not. An empty replica that
+    /// stops answering for a moment must not move up from the degraded servers to those that are down, which are tried
+    /// first.
     pub fn was_last_seen_sick(&self) -> bool {
         let listed = self.addresses.listed();
         self.is_sick.load(Ordering::Relaxed)

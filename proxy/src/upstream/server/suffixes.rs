@@ -1,7 +1,7 @@
-//! Tells from the suffixes in their rootDSEs whether servers hold different directories. Pure.
+//! Tells from the suffixes in their rootDSEs whether servers hold different directories. Does no I/O.
 //!
-//! The proxy takes its upstreams for copies of each other. If one holds `dc=corp` and the other `dc=partner`, each login
-//! that goes to the wrong one gets 49, and the right password is then remembered as wrong.
+//! The proxy assumes that its upstreams are replicas of each other. If one holds `dc=corp` and the other `dc=partner`,
+//! each login that goes to the wrong one gets 49, and the correct password is then cached as known-bad.
 
 use crate::codec::dn::Dn;
 use crate::codec::search::Entry;
@@ -27,7 +27,7 @@ impl Suffixes {
         (!suffixes.is_empty()).then_some(Self(suffixes))
     }
 
-    /// The empty suffix holds everything, and so may one that cannot be compared.
+    /// The empty suffix overlaps with every other, and a suffix that cannot be compared is assumed to overlap too.
     fn may_overlap(&self, other: &Self) -> bool {
         let are_apart = |one, two| Dn::parse(one).zip(Dn::parse(two)).is_some_and(|(one, two)| one.is_apart_from(&two));
         self.0.iter().any(|one| other.0.iter().any(|two| !are_apart(one, two)))
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn overlapping_or_hidden_suffixes_are_no_problem() {
+    fn overlapping_or_hidden_suffixes_cause_no_warning() {
         let cases: [&[&[&str]]; 8] = [
             &[&["dc=corp,dc=example"], &["DC=Corp, DC=Example"]],
             &[&["dc=corp"], &["dc=extra", "dc=corp"]],

@@ -30,7 +30,7 @@ pub struct Channel {
     connection: Rc<SharedConnection>,
     /// True from the choice of a connection until the requests are sent.
     has_chosen: bool,
-    /// Bytes that were received and held back.
+    /// Received bytes that are buffered until more of their message arrives.
     pub held: Vec<u8>,
     /// Bytes still to come of the message that is being passed on.
     pub streaming: usize,
@@ -104,8 +104,8 @@ impl Channel {
         self.connection.is_paged_by(&self.queue)
     }
 
-    /// Waits for a paging place, long enough for a forgotten one to become free. Returns false if there was none. No
-    /// request of the session may be outstanding.
+    /// Waits for the right to page on a connection (a paging place), long enough for an abandoned one to expire.
+    /// Returns false if none became free. No request of the session may be outstanding.
     pub async fn take_paging_place(&mut self) -> bool {
         let (group, queue) = (&self.membership.group, &self.queue);
         // The client has abandoned whatever is left.
@@ -125,7 +125,8 @@ impl Channel {
         self.has_paging_place()
     }
 
-    /// Restarts the time for the request of the next page. `endings` are sent if the session leaves its place now.
+    /// Restarts the timeout for requesting the next page. `endings` are sent if the session gives up its paging place
+    /// now.
     pub fn note_page(&self, endings: Vec<Vec<u8>>, now: ProcessTick) {
         if self.has_paging_place()
             && let PagingPlace::Taken(_, progress) = &mut *self.connection.paging.borrow_mut()
@@ -174,7 +175,8 @@ impl Channel {
 
     /// Sends whole requests on the chosen connection.
     pub fn send(&mut self, requests: &[u8]) {
-        // Without a choice these are abandons, and their requests may be answered and their connection gone.
+        // If no connection was chosen, these requests are abandons. The operations that they refer to may already be
+        // answered, and their connection may be gone.
         let is_needed = std::mem::take(&mut self.has_chosen) || self.queue.is_busy();
         if is_needed && self.queue.interruption.get().is_none() {
             self.connection.send(&self.queue, requests);

@@ -29,7 +29,7 @@ pub const YIELD_AFTER_BYTES: usize = 64 * 1024;
 const LARGE_REQUEST_BYTES: usize = 64 * 1024;
 /// A write is put off for at most this many rounds of the event loop.
 ///
-/// `sched_yield` would gather more, but beside busy processes it makes the latency about ten times as long. A short
+/// `sched_yield` would batch more requests, but on a busy host it makes the latency about ten times as long. A short
 /// sleep gains nothing.
 const MAX_GATHERING_ROUNDS: u8 = 3;
 
@@ -46,10 +46,11 @@ pub enum Role {
 /// The right to run paged searches on a connection. slapd remembers only one for each connection.
 pub enum PagingPlace {
     Free,
-    /// With the time of the last page.
+    /// In use by a session, with the time of the last page.
     Taken(Rc<ChannelQueue>, Progress),
-    /// Free as soon as the directory has dropped the last client's requests and searches, and answered the proxy's own. A
-    /// late page would replace the next cookie.
+    /// The last client has left. The place becomes free as soon as the directory has dropped that client's requests and
+    /// searches, and has answered the proxy's own requests. Otherwise a late page would replace the next client's
+    /// cookie.
     Left,
 }
 
@@ -66,7 +67,8 @@ pub struct SharedConnection {
     /// The requests that are sent or wait for room. Those for the next write do not count, so that the sessions of one
     /// round of the event loop choose the same connection.
     pub load: Cell<usize>,
-    /// The login of a session that has been slow to read an answer which is still coming. Others go elsewhere if they can.
+    /// The login of a session that has been slow to read an answer which is still coming. Other sessions use another
+    /// connection if they can.
     pub slow_reader: Cell<Option<Serial>>,
     /// `None` when the connection has ended.
     open: RefCell<Option<Box<Open>>>,
@@ -183,8 +185,9 @@ impl SharedConnection {
 
     /// Prepares the connection for its first paged search, and returns false if that has been done before.
     ///
-    /// 389 DS closes a connection when the time limit of its unfinished paged search is over, even after a page of size 0,
-    /// but not if it has seen two at once. It never forgets one that begins with size 0, so that is sent first.
+    /// 389 DS closes a connection when the time limit of an unfinished paged search expires, even after a page of size
+    /// 0, unless it has seen two paged searches at once on that connection. It never discards a search that begins with
+    /// size 0, so such a search is sent first.
     pub fn prepare_for_paging(&self) -> bool {
         let prepare = |open: &mut Open| {
             if std::mem::replace(&mut open.expects_paging, true) {
@@ -286,7 +289,7 @@ impl SharedConnection {
 
     /// Returns whether to read answers now. If not, the task is woken when a slow client has read.
     ///
-    /// Call it before the read, so that only answers count that the sessions had a chance to pass on.
+    /// Call it before the read, so that it counts only answers that the sessions have had a chance to pass on.
     pub fn may_read(
         &self,
         cx: &Context<'_>,

@@ -14,7 +14,8 @@ use crate::config::SharingMode;
 use crate::upstream::server::candidates::Candidate;
 use crate::upstream::server::{Target, TargetState};
 
-/// While a group shares without need, its idle members check at this interval whether they are due to.
+/// While a group shares connections even without a shortage, its idle sessions check at this interval whether they are
+/// due to share.
 const REMINDER_INTERVAL: Duration = Duration::from_millis(100);
 
 #[must_use]
@@ -34,7 +35,7 @@ impl Membership {
         membership
     }
 
-    /// Lets the session be asked for its connection when `server` is short of them.
+    /// Makes the session a candidate for sharing when `server` is short of connections.
     pub fn offer_connection_to(&mut self, server: &Target) {
         let candidate = server.state.capacity.candidates.offer(self.group.members.clone(), self.since);
         self.offer = Some(Box::new((candidate, server.state.clone())));

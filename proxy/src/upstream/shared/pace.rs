@@ -1,13 +1,14 @@
-//! Decides whether a shared connection reads on while one of its clients does not. Pure.
+//! Decides whether a shared connection keeps reading answers while one of its clients does not read them. Does no I/O.
 //!
-//! Alone on the connection, a slow client sets the pace, as it would at the directory. While others wait for answers
-//! behind its own, the connection reads on, up to a limit.
+//! A slow client that is alone on the connection sets the pace, as it would without the proxy. While other clients wait
+//! for answers queued behind the slow client's, the connection keeps reading, up to a limit.
 
 use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
-/// A client at the limit is cut off when the others on its connection have received nothing for this long.
+/// A slow client at the limit of unread answers is disconnected when the other clients on its connection have received
+/// nothing for this long.
 const BLOCKING_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +24,7 @@ pub struct Pacer {
 }
 
 impl Pacer {
-    /// `is_full` is true if the slow client may not leave more unread.
+    /// `is_full` is true if the slow client has reached its limit of unread answers.
     pub fn decide(&mut self, others_wait: bool, is_full: bool, now: ProcessTick) -> Pace {
         match (others_wait, is_full) {
             (false, _) => {
@@ -50,13 +51,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_client_that_is_alone_is_never_cut_off() {
+    fn a_slow_client_that_is_alone_on_its_connection_is_never_cut_off() {
         let mut pacer = Pacer::default();
         assert_eq!([0, 1_000_000].map(|at| pacer.decide(false, true, ProcessTick(at))), [Pace::Pause; 2]);
     }
 
     #[test]
-    fn others_wait_only_at_the_limit_and_not_for_long() {
+    fn other_clients_wait_for_a_slow_one_only_at_its_limit_and_only_briefly() {
         let mut pacer = Pacer::default();
         assert_eq!(pacer.decide(true, false, ProcessTick(0)), Pace::Read);
         assert_eq!(pacer.decide(true, true, ProcessTick(5_000)), Pace::Pause);
@@ -65,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn two_large_answers_at_once_cut_nobody_off() {
+    fn two_concurrent_large_answers_cut_off_no_client() {
         let mut pacer = Pacer::default();
         for second in 0..10 {
             assert_eq!(pacer.decide(true, true, ProcessTick(second * 1_000)), Pace::Pause);

@@ -1,4 +1,4 @@
-//! Answers pool pressure: asks logged-in sessions to share while a server is short of connections.
+//! Relieves pool pressure: asks logged-in sessions to share while a server is short of connections.
 
 use std::time::Duration;
 
@@ -7,7 +7,8 @@ use crate::config::SharingMode;
 use crate::upstream::server::Target;
 use crate::upstream::server::candidates::Demand;
 
-/// The first sessions of a group that share free nothing, so a shortage takes several rounds.
+/// The interval between rounds. The first sessions of a group that start sharing free no connection, so a shortage
+/// takes several rounds.
 const ROUND_INTERVAL: Duration = Duration::from_millis(5);
 
 pub async fn run(resources: &Resources) {
@@ -15,7 +16,7 @@ pub async fn run(resources: &Resources) {
         let targets = resources.pool.routing.targets();
         let has_asked = targets.iter().filter(|target| ask(resources, target)).count() > 0;
         drop(targets);
-        // Also without a shortage, so that a storm of logins costs one round at a time.
+        // Sleep even without a shortage, so that a burst of logins triggers at most one round per interval.
         tokio::time::sleep(ROUND_INTERVAL).await;
         if !has_asked {
             resources.pool.shortage.notified().await;
@@ -28,7 +29,7 @@ fn ask(resources: &Resources, target: &Target) -> bool {
     let capacity = &target.state.capacity;
     let asks = match limits.mode {
         SharingMode::WhenNeeded => true,
-        // They share by themselves after `afterMilliseconds`.
+        // In this mode, sessions start sharing by themselves after `afterMilliseconds`.
         SharingMode::SameCredentials => capacity.is_waited_for(),
         SharingMode::Anonymous | SharingMode::Off => false,
     };

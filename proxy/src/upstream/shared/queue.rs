@@ -12,7 +12,8 @@ use crate::upstream::server::Target;
 /// Room for an entry and its result.
 const INITIAL_BUFFER_BYTES: usize = 1024;
 const MAX_SPARE_BUFFERS: usize = 32;
-/// Room above the limit for all clients together. A connection that pauses has read up to 128 KiB for its slow client.
+/// Extra memory above the limit for all clients together. A connection may have read up to 128 KiB for its slow client
+/// before it pauses.
 const HEADROOM_BYTES: usize = 8 << 20;
 
 /// Orders the logins of a worker. A connection has the number of the bind that was sent on it.
@@ -121,7 +122,7 @@ impl ChannelQueue {
         }
     }
 
-    /// Ends the answers to a client that reads too slowly.
+    /// Stops delivering answers to a client that reads too slowly.
     pub fn cut_off(&self) {
         // Enough to complete a usual message, so that the client can read the notice of disconnection behind it.
         self.keep_only(WHOLE_ANSWER_BYTES);
@@ -215,7 +216,8 @@ impl Backlog {
         !self.long.borrow().is_empty()
     }
 
-    /// Returns whether `queue` must get no more: it has `limit` unread bytes, or all together have twice as many.
+    /// Returns whether `queue` must accept no more answers: it has `limit` unread bytes, or all queues together have
+    /// twice as many.
     pub fn is_full_for(&self, queue: &ChannelQueue, limit: usize) -> bool {
         queue.unread() > limit || self.bytes.get() > 2 * limit
     }

@@ -1,4 +1,4 @@
-//! The answers with many devices, and after weeks.
+//! Tests the API's answers with many devices, and after weeks of operation.
 
 use std::net::Ipv4Addr;
 
@@ -7,7 +7,7 @@ use super::*;
 const TWO_OTHERS: [(&str, Manner); 2] = [("corp-1", Manner::Same), ("corp-2", Manner::Later)];
 
 impl Member {
-    /// A client at `10.0.0.0` + `host` sends a wrong password so many times.
+    /// A client at `10.0.0.0` + `host` sends an incorrect password repeatedly.
     fn gets(&self, name: &str, password: &str, host: u32, times: u32) {
         let (gate, source) = (&self.shared.gate, IpAddr::from(Ipv4Addr::from_bits(0x0A00_0000 + host)).into());
         let credential = gate.cache().hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
@@ -76,7 +76,7 @@ fn ten_thousand_phones_are_all_found_and_counted() {
 }
 
 #[test]
-fn mended_phones_do_not_hide_todays() {
+fn phones_that_were_fixed_weeks_ago_do_not_hide_current_offenders() {
     let cluster = Cluster::new(&TWO_OTHERS);
     let member = cluster.member("corp-1");
     (0..1_000).for_each(|phone| member.gets(&owner(phone), "old", phone, 10));
@@ -90,7 +90,7 @@ fn mended_phones_do_not_hide_todays() {
 }
 
 #[test]
-fn a_typing_error_does_not_bring_back_a_mended_phone() {
+fn a_typo_does_not_list_a_fixed_phone_as_an_offender_again() {
     let cluster = Cluster::new(&TWO_OTHERS);
     cluster.all().iter().for_each(|member| member.gets("uid=alice", "old", 1, 10));
     for (member, typed) in cluster.all().into_iter().zip(["rihgt", "rigth", "Right"]) {
@@ -102,11 +102,11 @@ fn a_typing_error_does_not_bring_back_a_mended_phone() {
 }
 
 #[test]
-fn the_cache_tells_of_an_old_password_that_the_table_of_devices_has_lost() {
+fn explain_finds_an_old_password_in_the_cache_after_its_device_was_evicted() {
     let cluster = Cluster::new(&TWO_OTHERS);
     let member = cluster.member("corp-1");
     member.gets("uid=alice", "old", 1, 2);
-    // The last digit of its short hash chooses the table of a name.
+    // The last digit of a name's short hash selects the table that holds the name.
     let table = |name: &str| member.short(name).pop();
     let other = (0..).map(owner).find(|name| table(name) == table("uid=alice")).expect("a name");
     (0..2_100).for_each(|host| member.gets(&other, "old", host, 3));

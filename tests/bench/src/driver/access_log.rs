@@ -33,7 +33,7 @@ impl Bench {
         let [ocsf, ecs] = FORMATS.map(|format| self.logging(directory, format));
         let (ocsf, ecs) = (ocsf?, ecs?);
         let subjects = [&without, &ocsf, &ecs].map(|front| Subject { front, behind: Some(directory) });
-        // A number of operations and not a time, so that a fast machine does not fill its disk.
+        // Run a fixed number of operations instead of a fixed time, so that a fast machine does not fill its disk.
         for (work, arguments, in_a_second, target) in [
             ("logged login", "--mode login --conns 16", 5_000.0, Target::AtMost(1.4)),
             ("logged search", "--mode search --conns 32", 40_000.0, Target::AtMost(1.4)),

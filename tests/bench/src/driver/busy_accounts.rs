@@ -25,11 +25,11 @@ const STEADY_INTERVAL: Duration = Duration::from_millis(10);
 const STEADY_LOGINS: u32 = 1_000;
 const BURST_BIND_TIME: Duration = Duration::from_millis(100);
 const BURST_LOGINS: u32 = 20;
-/// What the soft lockout may add to a login with a good password.
+/// What the soft lockout may add to a login with a known-good password.
 const ALLOWED_WAIT_MILLISECONDS: f64 = 150.0;
-/// For an account that waits for nothing.
+/// The allowed timing noise for an account whose logins should not wait at all.
 const NOISE_MILLISECONDS: f64 = 10.0;
-/// At a server that is far away, a proxy needs this long after its survey to log the reader account in ahead.
+/// At a distant server, a proxy needs this long after its survey to log the service account in ahead of time.
 const WARM_UP: Duration = Duration::from_millis(1_500);
 
 const SOFT_LOCKOUT: &str = "softLockout: {reserve: 2}";
@@ -47,7 +47,7 @@ struct Seen {
     unprotected: f64,
 }
 
-/// Where the logins go, in turn.
+/// The destinations that receive the logins in turn.
 enum Way<'a> {
     Directly(SocketAddr),
     Through(&'a [Running]),
@@ -140,7 +140,7 @@ impl Seen {
 }
 
 impl Way<'_> {
-    /// Logs in once at each member, so that it knows the password as good, and then `count` times.
+    /// Logs in once at each member, so that the password is known-good there, and then `count` times.
     fn measure(&self, (name, password): (String, String), count: u32, interval: Duration) -> Result<Seen> {
         let fronts: Vec<_> = match self {
             Self::Directly(directory) => vec![Endpoint::tcp(*directory)],

@@ -51,7 +51,7 @@ impl Bench {
         Ok(())
     }
 
-    /// The same proxy with two others that know what it knows, and alone.
+    /// Compares the same proxy in a cluster of three with running alone.
     fn cached_in_a_cluster(&mut self) -> Result<()> {
         let directory = systems::canned(&self.yard, "directory", 1, false, BindAnswer::ByLastOctet)?;
         let behind = Behind { address: directory.address, tls: false };

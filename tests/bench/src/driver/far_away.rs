@@ -11,16 +11,16 @@ use super::figure::{Figure, Target};
 use super::works::Bench;
 
 const ROUND_TRIP: Duration = Duration::from_millis(100);
-/// Three health checks.
+/// Long enough for three health checks.
 const WARM_UP: Duration = Duration::from_secs(11);
 const REST: Duration = Duration::from_secs(4);
-/// Longer than `directory.checkSeconds`, so that no read serves two tries of a device.
+/// Longer than `directory.checkSeconds`, so that no read serves two attempts of a device.
 const DEVICE_PAUSE: Duration = Duration::from_millis(2_500);
 const MORNING: Duration = Duration::from_secs(40);
 const PEOPLE: usize = 200;
 const WRONG: u32 = 49;
 
-/// Each kind of login, with the round trips that are wanted with the defaults and with the soft lockout.
+/// Each kind of login, with its target number of round trips with the defaults and with soft lockout.
 const KINDS: [(&str, [f64; 2]); 6] = [
     ("first login", [1.0, 2.0]),
     ("usual password", [1.0, 1.0]),
@@ -46,7 +46,7 @@ impl Bench {
             let trips = (0..rounds).map(|round| site.round_trips(PEOPLE + round)).collect::<Result<Vec<_>>>()?;
             Ok((trips, site.paid_for(&morning(), MORNING)?, site.paid_for(&[], MORNING)?))
         };
-        // They mostly wait, so they can be measured side by side.
+        // The measurements mostly wait, so they can run in parallel.
         let seen = thread::scope(|scope| {
             WAYS.map(|way| scope.spawn(move || measure(way))).map(thread::ScopedJoinHandle::join)
         });
@@ -77,7 +77,7 @@ impl Bench {
     }
 }
 
-/// Each person logs in five times, 3 % of the logins follow a typing error, and 5 % of the people have a stale device.
+/// Each person logs in five times, 3 % of the logins follow a typo, and 5 % of the people have a stale device.
 fn morning() -> Vec<Login> {
     let mut logins = Vec::new();
     for number in 0..5 * PEOPLE {

@@ -27,7 +27,7 @@ pub(super) enum Way {
 
 pub(super) const WAYS: [Way; 4] = [Way::Directly, Way::Haproxy, Way::Defaults, Way::SoftLockout];
 
-/// A directory of its own, and one way to it.
+/// A separate directory server, and one way of reaching it.
 pub(super) struct Site {
     pub(super) yard: Yard,
     front: Endpoint,
@@ -44,7 +44,8 @@ pub(super) struct Login {
 }
 
 impl Way {
-    /// Returns the one of two values that is for this configuration of the proxy, or `None` for its peers.
+    /// Returns whichever of the two values applies to this configuration of the proxy, or `None` for the systems that
+    /// it is compared with.
     pub(super) fn choose(self, [defaults, soft_lockout]: [f64; 2]) -> Option<f64> {
         match self {
             Self::Directly | Self::Haproxy => None,

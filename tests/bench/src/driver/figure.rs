@@ -18,7 +18,7 @@ pub enum Target {
 const TIMING_NOISE: f64 = 1.15;
 
 impl Target {
-    /// For a time that is expected to be at most this. Counts and sizes need no such allowance.
+    /// For a time that is expected to be at most this. Counts and sizes need no such margin for noise.
     pub fn about_at_most(expected: f64) -> Self {
         Self::AtMost(expected * TIMING_NOISE)
     }
@@ -72,7 +72,7 @@ impl Figure {
         Self { work: work.to_owned(), what: what.to_owned(), target, samples, seen: String::new() }
     }
 
-    /// The ratio of `of` between two systems of the same round; rounds without a value are left out.
+    /// The ratio of `of` between two systems in the same round. Rounds without a value are omitted.
     pub fn ratio(
         work: &str,
         (what, unit): (&str, Unit),
@@ -89,7 +89,7 @@ impl Figure {
             .collect();
         let least = |system: &str| number(extremes(&values(system)).0);
         let mut seen = format!("{} / {}", number(median(&values(ours))), number(median(&values(theirs))));
-        // The least disturbed window is the best guess at what a thing costs on a quiet machine.
+        // The least disturbed window is the best estimate of the cost on a quiet machine.
         if unit == Unit::CpuTime {
             write!(seen, ", least {} / {}", least(ours), least(theirs)).ok();
         }
@@ -101,7 +101,7 @@ impl Figure {
         median(&self.samples)
     }
 
-    /// `met`, `MISSED`, or nothing where nothing is wanted.
+    /// Returns `met`, `MISSED`, or an empty string if the figure has no target.
     pub fn verdict(&self) -> &'static str {
         let median = self.median();
         match self.target {
@@ -141,7 +141,7 @@ pub fn percentile(sorted: &[f64], percent: usize) -> f64 {
     sorted.get((sorted.len() * percent).div_ceil(100).saturating_sub(1)).copied().unwrap_or(f64::NAN)
 }
 
-/// Three digits that matter, and no more than two behind the point.
+/// Formats a value with three significant digits and at most two decimal places.
 pub fn number(value: f64) -> String {
     match value.abs() {
         0.0 => "0".to_owned(),
@@ -191,14 +191,14 @@ mod tests {
     }
 
     #[test]
-    fn the_median_is_the_middle_and_the_mean_of_two_middles() {
+    fn the_median_is_the_middle_value_or_the_mean_of_the_two_middle_values() {
         assert!((median(&[3.0, 1.0, 2.0]) - 2.0).abs() < 1e-9);
         assert!((median(&[4.0, 1.0, 2.0, 3.0]) - 2.5).abs() < 1e-9);
         assert!(median(&[]).is_nan());
     }
 
     #[test]
-    fn a_verdict_follows_the_median_and_no_data_is_no_success() {
+    fn the_verdict_uses_the_median_and_missing_data_does_not_meet_the_target() {
         assert_eq!(figure(Target::AtLeast(0.9), &[0.5, 0.95, 1.2]).verdict(), "met");
         assert_eq!(figure(Target::AtMost(1.15), &[1.1, 1.2, 1.3]).verdict(), "MISSED");
         assert_eq!(figure(Target::AtMost(1.15), &[]).verdict(), "NO DATA");

@@ -1,4 +1,5 @@
-//! What the limit on guessing costs: the binds of a stopped source, at the proxy and at the directory, and a usual login.
+//! Measures the cost of the guess limit: for the binds of a blocked source, at the proxy and at the directory, and for
+//! an ordinary login.
 //!
 //! OpenLDAP locks after five failures, and the soft lockout has its default settings.
 
@@ -30,10 +31,10 @@ const CHECK_SECONDS: u64 = 2;
 const STOPPED_BINDS: usize = 10_000;
 
 impl Bench {
-    /// `baseline` is a program that has no limit on guessing.
+    /// `baseline` is a program that has no guess limit.
     pub fn guessing(&mut self, baseline: Option<&Path>) -> Result<()> {
         let sections = format!("{}\nsoftLockout: {{}}", systems::reader_account(&self.yard)?);
-        // The warm-up has the first login of each of the 100 accounts, so only usual ones are counted.
+        // The warm-up includes the first login of each of the 100 accounts, so only later, ordinary logins are counted.
         let login = Operation {
             directory: |yard| systems::slapd_with_lockout(yard, "ldap"),
             members: 1,
@@ -54,8 +55,8 @@ impl Bench {
         self.reads_for_stopped_binds("3 members", &members, CONNECTIONS + 1)
     }
 
-    /// Two proxies with the same configuration get the same binds. One remembers the password as wrong, and the other has
-    /// stopped the source.
+    /// Two proxies with the same configuration get the same binds. One has cached the password as known-bad, and the
+    /// other has blocked the source.
     fn cpu_of_stopped_binds(&mut self, slapd: &Running, behind: Behind, sections: &str) -> Result<()> {
         let [stopped, cached] =
             [STOPPED, CACHED].map(|name| systems::bindproxy_with(&self.yard, name, false, behind, sections));
@@ -63,7 +64,7 @@ impl Bench {
         proxies.iter().try_for_each(|proxy| wait_until_ready(slice::from_ref(proxy)))?;
         let [stopped, cached] = &proxies;
         let arguments = format!("--mode bad-bind --conns {CONNECTIONS}");
-        // The cache comes first, while the accounts still have the budget for that password.
+        // Measure the cached case first, while the accounts still have the failure budget for that password.
         self.load_once(cached, &format!("{arguments} --secs 0.5"))?;
         (0..CONNECTIONS).try_for_each(|user| stop(stopped, user))?;
 
@@ -78,7 +79,8 @@ impl Bench {
         Ok(())
     }
 
-    /// A stopped source sends new passwords for one account to all members. slapd's log has the reads of that account.
+    /// A blocked source sends unknown passwords for one account to all members. slapd's log has the reads of that
+    /// account.
     fn reads_for_stopped_binds(&mut self, who: &str, members: &[Running], user: usize) -> Result<()> {
         wait_until_ready(members)?;
         members.iter().try_for_each(|member| stop(member, user))?;
@@ -113,7 +115,7 @@ impl Bench {
     }
 }
 
-/// Guesses at an account until the proxy refuses its right password from this address.
+/// Sends guesses for an account until the proxy blocks this address and rejects even the correct password.
 fn stop(proxy: &Running, user: usize) -> Result<()> {
     let (name, password) = account(user);
     let mut guesser = Endpoint::tcp(proxy.address).try_connect()?;

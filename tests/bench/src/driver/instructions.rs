@@ -16,15 +16,17 @@ use super::yard::Yard;
 
 /// The first operations fill tables and open connections, and are not counted.
 const WARM_UP: u32 = 500;
-/// So many operations are counted for each second of a window: 10,000 by default.
+/// This many operations are counted for each second of a window: 10,000 by default.
 const OPERATIONS_A_SECOND: f64 = 5_000.0;
 
 /// An operation, and the proxy that does it.
 pub(super) struct Operation<'a> {
-    /// Starts the directory, anew for each run. A shared one would count a failure for each run with a wrong password,
-    /// and from the fourth on the soft lockout would hold that password back, so that it never got into the cache.
+    /// Starts the directory, anew for each run. A shared directory would count a failure for each run with a wrong
+    /// password, and from the fourth on the soft lockout would throttle that password, so that it never got into the
+    /// cache.
     pub(super) directory: fn(&Yard) -> Result<Running>,
-    /// The instructions of all are added up, and the first gets the load. One has no cluster.
+    /// The number of proxies. Their instructions are summed, and the first gets the load. A single proxy runs without a
+    /// cluster.
     pub(super) members: usize,
     /// Further sections of the proxy's configuration.
     pub(super) sections: &'a str,
@@ -78,7 +80,8 @@ impl Bench {
         let directory = directory(&self.yard)?;
         let behind = Behind { address: directory.address, tls: false };
         let stem = name.replace(' ', "-");
-        // A proxy that is killed writes no profile, and that of the run before must not pass for its own.
+        // A proxy that is killed writes no profile, so the profile of the previous run must not be mistaken for its
+        // own.
         let counts = (0..members).map(|number| self.yard.write(&format!("{stem}-{number}.callgrind"), ""));
         let counts = counts.collect::<Result<Vec<_>>>()?;
         let proxies = systems::under_callgrind(&self.yard, program, behind, sections, &counts)?;

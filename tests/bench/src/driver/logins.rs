@@ -18,7 +18,8 @@ pub(super) fn log_in(front: &Endpoint, name: &str, password: &str, since: Instan
     Ok((code, taken))
 }
 
-/// Begins each client when it is due, whether or not the earlier ones have ended. It gets its number and its due time.
+/// Starts each client when it is due, whether or not the earlier ones have ended. Each client gets its number and its
+/// due time.
 pub(super) fn on_schedule<T: Send>(
     schedule: impl Iterator<Item = Duration>,
     client: impl Fn(usize, Instant) -> T + Sync,

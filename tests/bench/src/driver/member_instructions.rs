@@ -1,4 +1,5 @@
-//! The instructions of a login and of a refusal at three members together, which tell each other their failed binds.
+//! Counts the total instructions for a login and for a rejection in a cluster of three members that share their failed
+//! binds.
 
 use std::path::Path;
 

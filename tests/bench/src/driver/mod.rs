@@ -207,7 +207,8 @@ fn allow_many_files() -> Result<()> {
 /// What a reader must know about the windows before believing them.
 fn remarks(windows: &[Window]) -> Vec<String> {
     let mut remarks = Vec::new();
-    // Where memory is measured not every program of the run is watched, and CPU time is not the question.
+    // Leave out the memory workloads: they do not watch every program of the run, and CPU time does not matter for
+    // them.
     let timed: Vec<_> = windows.iter().filter(|window| !["idle", "spray"].contains(&window.work.as_str())).collect();
     let disturbed = timed.iter().filter(|window| window.outcome.other_cores > DISTURBED_CORES).count();
     if disturbed > 0 {

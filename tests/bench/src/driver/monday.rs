@@ -48,7 +48,7 @@ impl Bench {
         // A profile shows two cores about 90% busy while the pool grows, and the clients, the simulated link, and
         // OpenLDAP use two thirds of that. So this figure includes waiting for a core, which varies with the host.
         self.start_of_rush(MONDAY, &direct, Target::about_at_most(MAX_ROUND_TRIPS))?;
-        // At half the speed, nothing waits long for a core, so this figure needs no allowance for noise.
+        // At half the speed, nothing waits long for a core, so this figure needs no margin for noise.
         self.start_of_rush(HALF_SPEED, &self.rush(Way::Directly, HALF_SPEED, 1)?, Target::AtMost(MAX_ROUND_TRIPS))?;
         // Policy discovery has not finished, and no spare connection is open yet.
         let rush = Rush::at(&Site::start(&self.yard, Way::SoftLockout, MONDAY.round_trip)?, MONDAY, 1)?;

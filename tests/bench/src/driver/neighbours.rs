@@ -94,7 +94,7 @@ fn login_time(front: &Endpoint, crowd: &mut [Connection]) -> Result<f64> {
 /// Returns the milliseconds of 1,000 searches in ascending order. They start when another client of the same account
 /// requests large results, which it never reads.
 fn searches_beside_unread_results(front: &Endpoint) -> Result<Vec<f64>> {
-    // All users are 4 MB, so these are about 50 MB.
+    // A listing of all users is 4 MB, so these results total about 50 MB.
     let everybody = request::search(PEOPLE, Scope::One, &request::present("uid"), &[], 0);
     let greedy: Vec<u8> = (100..112).flat_map(|id| request::message(id, &everybody)).collect();
     let mut clients = (0..12).map(|_| log_in(front)).collect::<Result<Vec<_>>>()?;

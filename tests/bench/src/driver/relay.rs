@@ -15,7 +15,7 @@ use super::works::{Bench, SETTLE, cpu_of, p50};
 use crate::canned::BindAnswer;
 
 impl Bench {
-    /// Octets that are passed on without being read.
+    /// Measures relaying bytes without parsing them.
     pub fn relay(&mut self) -> Result<()> {
         let server = systems::canned(&self.yard, "directory", 1, false, BindAnswer::Accept)?;
         let behind = Behind { address: server.address, tls: false };
@@ -36,7 +36,7 @@ impl Bench {
         self.failover(&relay, &server)
     }
 
-    /// Many octets for each request.
+    /// Measures requests with large responses.
     fn photos(&mut self) -> Result<()> {
         const WORK: &str = "relay 60 KB";
         let server = systems::canned_photos(&self.yard, 60_000)?;
@@ -49,7 +49,7 @@ impl Bench {
         Ok(())
     }
 
-    /// Connections while the first target refuses them or does not answer.
+    /// Measures new connections while the first target refuses them or does not answer.
     fn failover(&mut self, healthy: &Running, server: &Running) -> Result<()> {
         const REFUSED: &str = "first refuses";
         const SILENT: &str = "first is silent";
@@ -87,7 +87,7 @@ impl Silent {
         for _ in 0..4 {
             let client = new()?;
             client.set_nonblocking(true)?;
-            // It stays in progress.
+            // The connection attempt stays in progress.
             let _ = client.connect(&address.into());
             queue.push(client);
         }

@@ -10,20 +10,20 @@ use super::running::Running;
 use super::yard::Yard;
 use crate::load::Outcome;
 
-/// Somebody else kept more cores busy than this: the window is disturbed.
+/// A window counts as disturbed if other processes kept more than this many cores busy.
 pub const DISTURBED_CORES: f64 = 0.3;
 
 pub struct Subject<'run> {
     /// What clients connect to; gives the subject its name.
     pub front: &'run Running,
-    /// What runs behind it, if it is not the same.
+    /// The server behind the front, if that is a separate program.
     pub behind: Option<&'run Running>,
 }
 
 /// The outcomes of one round by the name of the subject.
 pub type Round = BTreeMap<&'static str, Outcome>;
 
-/// One outcome with what it belongs to, for the results file.
+/// One outcome with its context, for the results file.
 #[derive(Clone, Debug, Serialize)]
 pub struct Window {
     pub work: String,
@@ -56,7 +56,7 @@ pub fn load(yard: &Yard, arguments: &[String], subject: &Subject<'_>) -> Result<
     serde_json::from_slice(&output.stdout).context("loadgen's line")
 }
 
-/// Runs `count` rounds over the subjects and tells each window on stderr.
+/// Runs `count` rounds over the subjects and reports each window on stderr.
 pub fn rounds(
     yard: &Yard,
     work: &str,

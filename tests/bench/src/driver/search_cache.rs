@@ -1,4 +1,4 @@
-//! Searches that the proxy answers from memory, and what the cache costs those that it does not answer.
+//! Measures searches that the proxy answers from its cache, and the cache's overhead for searches that miss.
 
 use anyhow::Result;
 

@@ -1,4 +1,4 @@
-//! Lets the binds with one password take long, as a strong hash does. Connecting and all other requests stay fast.
+//! Delays the binds with one password, as a strong password hash would. Connecting and all other requests stay fast.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};

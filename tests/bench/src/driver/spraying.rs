@@ -36,7 +36,8 @@ impl Bench {
         let sprayed = self.before(directory, SPRAYED, 1_000_000, REFUSE)?;
         self.guess(&sprayed, 100, 100)?;
         let subjects = [&quiet, &without, &sprayed].map(|front| Subject { front, behind: Some(directory) });
-        // Other names than those of the logins, because a sprayed password is refused only for a name without a login.
+        // Use other names than the logins do, because a sprayed password is rejected only for a name that has not
+        // logged in.
         let one_password =
             format!("{WRONG} --dn uid=v{{}},ou=people,dc=example,dc=org --names-per-password {}", u64::MAX);
         // In a profile, the detection takes under 2% of a failed bind, which is far less than the noise of a timed run.
@@ -54,7 +55,7 @@ impl Bench {
         Ok(())
     }
 
-    /// Fills both tables, the one that counts with as many names as it takes, then sends random passwords: a million
+    /// Fills both tables, the counting table with as many names as it can hold. Then sends random passwords: a million
     /// with the default window.
     fn memory_of_spraying(&mut self, directory: &Running) -> Result<()> {
         let (without, with) =

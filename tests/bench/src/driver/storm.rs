@@ -18,7 +18,7 @@ const MAX_ROUNDS: usize = 2;
 const CONNECTION_KB: f64 = 10.0;
 const WORKS: [&str; 2] = ["storm", "storm resumed"];
 
-/// One storm at one system.
+/// The results of one storm at one system.
 struct Seen {
     storm: Storm,
     kb_before: u64,
@@ -56,7 +56,7 @@ impl Bench {
     }
 }
 
-/// Starts a directory and two fronts that have served nobody, and sends the same crowd to one after the other.
+/// Starts a directory and two fresh fronts, and sends the same crowd of clients to one after the other.
 fn two_storms(yard: &Yard, clients: u32, start: impl FnOnce(Behind) -> Result<[Running; 2]>) -> Result<[Seen; 2]> {
     let directory = systems::canned_watching(yard, DEVICE)?;
     let [first, second] = start(Behind { address: directory.address, tls: false })?;

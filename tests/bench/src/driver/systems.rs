@@ -17,7 +17,7 @@ use super::running::Running;
 use super::yard::Yard;
 use crate::canned::BindAnswer;
 
-/// Where a proxy sends what it does not answer.
+/// The server to which a proxy forwards the requests that it does not answer itself.
 #[derive(Clone, Copy)]
 pub struct Behind {
     pub address: SocketAddr,
@@ -196,7 +196,7 @@ pub fn members<const N: usize>(
         let membership = cluster.member(number).named(name).sections("");
         bindproxy_with(yard, name, tls, behind, &format!("{membership}{sections}"))
     };
-    // One that starts alone waits 10 s for the others before it listens.
+    // A member that starts alone waits 10 s for the others before it listens.
     let members = thread::scope(|scope| {
         let starting: Vec<_> = names.into_iter().enumerate().map(|it| scope.spawn(move || member(it))).collect();
         starting
@@ -213,7 +213,7 @@ pub fn alone(yard: &Yard, behind: Behind) -> Result<Running> {
     bindproxy_with(yard, ALONE, false, behind, &format!("cache: {{keyFile: {hash_key:?}}}"))
 }
 
-/// A directory that answers with fixed octets, on so many cores.
+/// Starts a directory that answers with fixed bytes, on the given number of cores.
 pub fn canned(yard: &Yard, name: &'static str, cores: usize, tls: bool, answer: BindAnswer) -> Result<Running> {
     let address = free_address();
     let answer = match answer {
@@ -229,7 +229,7 @@ pub fn canned(yard: &Yard, name: &'static str, cores: usize, tls: bool, answer: 
     Running::start(yard, name, address, &mut command)
 }
 
-/// The same with one core and a photo of this length in each entry.
+/// Starts the fixed-answer directory with one core and a photo of this length in each entry.
 pub fn canned_photos(yard: &Yard, octets: usize) -> Result<Running> {
     let address = free_address();
     let mut command = Command::new(yard.program("canned"));
@@ -237,7 +237,7 @@ pub fn canned_photos(yard: &Yard, octets: usize) -> Result<Running> {
     Running::start(yard, "photos", address, &mut command)
 }
 
-/// The same with one core and a list of the binds that contain `name`, in the file `binds.log`.
+/// Starts the fixed-answer directory with one core. It logs the binds that contain `name` to the file `binds.log`.
 pub fn canned_watching(yard: &Yard, name: &str) -> Result<Running> {
     let address = free_address();
     let mut command = Command::new(yard.program("canned"));
@@ -245,7 +245,7 @@ pub fn canned_watching(yard: &Yard, name: &str) -> Result<Running> {
     Running::start(yard, "directory", address, &mut command)
 }
 
-/// The forwarder that understands nothing.
+/// Starts the TCP forwarder that does not parse LDAP.
 pub fn forwarder(yard: &Yard, behind: Behind) -> Result<Running> {
     start_forwarder(yard, "copy", free_address(), false, behind)
 }
@@ -267,7 +267,7 @@ pub fn haproxy(yard: &Yard, tls: bool, behind: Behind) -> Result<Running> {
     start_haproxy(yard, tls, "", behind)
 }
 
-/// Two that end TLS and accept each other's tickets.
+/// Starts two HAProxy instances that terminate TLS and accept each other's session tickets.
 pub fn haproxies_with_tickets(yard: &Yard, behind: Behind) -> Result<[Running; 2]> {
     let keys = [1, 2, 3].map(|octet| STANDARD.encode([octet; 80]) + "\n").concat();
     let option = format!(" tls-ticket-keys {}", yard.write("haproxy.tickets", &keys)?.display());
@@ -335,17 +335,17 @@ pub fn slapd(yard: &Yard, scheme: &str) -> Result<Running> {
     start_slapd(yard, scheme, "", false, USERS)
 }
 
-/// The same in clear text, and without passwords in its answers.
+/// Starts OpenLDAP in cleartext, without passwords in its answers.
 pub fn slapd_for_searches(yard: &Yard) -> Result<Running> {
     start_slapd(yard, "ldap", "access to attrs=userPassword by * auth\n", false, USERS)
 }
 
-/// The same by `scheme`, with a lockout after five failures. It logs every operation to `slapd.log`.
+/// Starts OpenLDAP, reachable by `scheme`, with a lockout after five failures. It logs every operation to `slapd.log`.
 pub fn slapd_with_lockout(yard: &Yard, scheme: &str) -> Result<Running> {
     start_slapd(yard, scheme, "access to attrs=userPassword by * auth\n", true, USERS)
 }
 
-/// The same in clear text, with this number of users.
+/// Starts OpenLDAP with a lockout policy in cleartext, with this number of users.
 pub fn large_slapd(yard: &Yard, users: usize) -> Result<Running> {
     start_slapd(yard, "ldap", "access to attrs=userPassword by * auth\n", true, users)
 }

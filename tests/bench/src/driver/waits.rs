@@ -82,7 +82,7 @@ impl Bench {
         let slow = SlowBinds::before(directory, ANY_PASSWORD, SLOW_BIND_TIME)?;
         let proxy = systems::bindproxy_with(yard, "slow hash", false, clear_text(slow.address), sections)?;
         wait_until_ready(slice::from_ref(&proxy))?;
-        // These show the proxy that binds are slow.
+        // These logins teach the proxy that binds are slow.
         (USERS - 4..USERS - 1).try_for_each(|user| time_login(&proxy, account(user), 0).map(drop))?;
         let (mut first_logins, mut typos) = (Vec::new(), Vec::new());
         for (name, password) in (0..self.rounds).map(account) {

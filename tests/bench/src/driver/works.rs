@@ -16,7 +16,7 @@ use super::yard::Yard;
 use crate::canned::BindAnswer;
 use crate::load::Outcome;
 
-/// What all works need, and where they leave what they saw.
+/// The settings that all workloads need, and the results that they collect.
 pub struct Bench {
     pub yard: Yard,
     pub rounds: usize,
@@ -30,7 +30,7 @@ pub struct Bench {
     pub notes: Vec<String>,
 }
 
-/// Resident memory is read so long after a system listens.
+/// Resident memory is read this long after a system starts listening.
 pub(super) const SETTLE: Duration = Duration::from_millis(1000);
 
 /// The speed of a shared host changes within seconds. With one long window for each system, a ratio would compare them
@@ -59,7 +59,7 @@ pub(super) fn cores() -> usize {
 }
 
 impl Bench {
-    /// A failed bind that the proxy remembers, against a server that answers without looking.
+    /// Measures a failed bind that the proxy answers from its cache, compared with a server that sends fixed answers.
     pub fn cached(&mut self) -> Result<()> {
         let directory = systems::canned(&self.yard, "directory", 1, false, BindAnswer::ByLastOctet)?;
         let limit = systems::canned(&self.yard, "canned", cores(), false, BindAnswer::Refuse)?;
@@ -158,7 +158,7 @@ impl Bench {
         let arguments = ["--mode", "login", "--conns", "16", "--tls", "--users", users.as_str()];
         let seen = self.run("login ldaps", &arguments, &subjects)?;
         let direct = [PROXY, "slapd"];
-        // For slapd asked directly the front is slapd itself.
+        // When slapd is queried without the proxy, the front is slapd itself.
         let slapd_cpu = |outcome: &Outcome| {
             outcome.watched.get(BEHIND).or(outcome.watched.get(FRONT)).map_or(f64::NAN, |watched| watched.cpu_micros)
         };
@@ -178,7 +178,7 @@ impl Bench {
         Ok(())
     }
 
-    /// What a connection costs that does nothing.
+    /// Measures the cost of an idle connection.
     pub fn idle(&mut self) -> Result<()> {
         let directory = systems::canned(&self.yard, "directory", 1, false, BindAnswer::Accept)?;
         let behind = Behind { address: directory.address, tls: false };
@@ -204,7 +204,7 @@ impl Bench {
         self.held_with(front, tls, &[], what, target)
     }
 
-    /// The same with further arguments of the load generator.
+    /// Measures idle connections with further arguments for the load generator.
     pub(super) fn held_with(
         &mut self,
         front: &Running,
@@ -233,8 +233,8 @@ impl Bench {
         Ok(())
     }
 
-    /// A million wrong passwords of names that nobody has, from 16 addresses, while one device
-    /// hammers with its old password: memory stays bounded and the device's entry stays in.
+    /// Sends a million incorrect passwords for nonexistent names from 16 addresses, while one device keeps retrying its
+    /// old password. Memory must stay bounded, and the device's entry must stay in the cache.
     pub fn spray(&mut self) -> Result<()> {
         const CHUNKS: usize = 20;
         const CHUNK_BINDS: u64 = 50_000;
@@ -247,7 +247,7 @@ impl Bench {
             format!("--mode bad-bind --conns 1 --warm 0 --secs 1 --pace-us 5000 --dn {DEVICE}dc=example,dc=org");
         let device: Vec<String> = device.split(' ').map(str::to_owned).collect();
         let subject = Subject { front: &proxy, behind: None };
-        // The device is known before the spray starts, as a phone is that has hammered for days.
+        // The device is known before the spray starts, like a phone that has been retrying for days.
         load(&self.yard, &device, &subject)?;
 
         let stop = AtomicBool::new(false);
@@ -290,7 +290,7 @@ impl Bench {
         let Ok(hammered) = hammered else { anyhow::bail!("the thread of the hammering device panicked") };
         let (answered, failed, slowest_p50) = hammered?;
 
-        // Twice the bound has gone by after a fifth of the binds: from there on nothing may grow.
+        // After a fifth of the binds, twice the cache's limit has been sent. From then on, memory must not grow.
         let at_bound = sprayed.get(CHUNKS / 5 - 1).map_or(f64::NAN, |(_, resident)| *resident as f64);
         let at_end = sprayed.last().map_or(f64::NAN, |(_, resident)| *resident as f64);
         let done: u64 = sprayed.iter().map(|(outcome, _)| outcome.operations).sum();
@@ -311,7 +311,7 @@ impl Bench {
         Ok(())
     }
 
-    /// The store by itself: a program of its own measures and prints it.
+    /// Measures the store alone, with a separate program that prints the results.
     pub fn store(&mut self) -> Result<()> {
         let output = Command::new(self.yard.program("store_figures"))
             .stdin(Stdio::null())
@@ -387,7 +387,7 @@ impl Bench {
         self.ratio(work, ("CPU us", Unit::CpuTime), target, rounds, [PROXY, "haproxy"], cpu_of(FRONT));
     }
 
-    /// What is answered from the cache costs the directory nothing; else the comparison is void.
+    /// Checks that binds answered from the cache caused no load on the directory. Otherwise the comparison is invalid.
     fn asked_nobody(&mut self, work: &str, rounds: &[Round]) {
         self.asked_nobody_of(PROXY, work, rounds);
     }

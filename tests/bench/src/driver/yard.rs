@@ -21,7 +21,7 @@ impl Yard {
         Ok(yard)
     }
 
-    /// A directory below this one, whose certificate has an RSA key of 2048 bits, as company authorities issue them.
+    /// A directory below this one, whose certificate has an RSA key of 2048 bits, as corporate CAs issue them.
     pub fn with_rsa_key(&self, name: &str) -> Result<Self> {
         let yard = Self::without_certificate(&self.file(name))?;
         let _files = yard.authority.rsa_server("server");
@@ -55,7 +55,7 @@ impl Yard {
         self.programs.join(name)
     }
 
-    /// The authority that signed the certificate (PEM).
+    /// The CA that signed the certificate (PEM).
     pub fn authority(&self) -> PathBuf {
         self.authority.ca_file.clone()
     }

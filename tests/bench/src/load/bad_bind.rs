@@ -15,7 +15,7 @@ pub(super) async fn work(shared: &Shared, worker: usize, tally: &mut Tally) -> R
     let mut id = wire::FIRST_ID;
     let mut name = shared.name(shared.user(worker as u64));
     let mut password = plan.badpw.clone();
-    // The proxy remembers the passwords of earlier runs.
+    // Use different passwords in each run, because the proxy has cached those of earlier runs.
     let run = std::process::id();
     loop {
         let phase = shared.phase();

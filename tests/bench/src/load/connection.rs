@@ -14,7 +14,7 @@ use crate::wire;
 pub(super) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
-/// A response as far as it is looked at.
+/// The parts of a response that the generator inspects.
 pub(super) struct Response {
     pub(super) id: u32,
     pub(super) tag: u8,
@@ -22,7 +22,7 @@ pub(super) struct Response {
     pub(super) code: Option<u8>,
 }
 
-/// An open connection and what was read of it ahead.
+/// An open connection with its read buffer.
 pub(super) struct Connection {
     stream: Box<dyn Stream>,
     buffer: Vec<u8>,
@@ -62,7 +62,7 @@ impl Connection {
         loop {
             match self.buffered()? {
                 None => self.read_more().await?,
-                // Notice of Disconnection, or an answer to nothing.
+                // A Notice of Disconnection, or a response that matches no request.
                 Some(response) if response.id != id => {
                     bail!("unexpected message with id {} and tag {:#x}", response.id, response.tag);
                 }

@@ -26,7 +26,7 @@ pub(super) async fn hold(shared: &Arc<Shared>, groups: &[Group]) -> Result<Outco
         opening.spawn(async move {
             let _permit = permits.acquire_owned().await?;
             let start = Instant::now();
-            // The generator's own memory is not the question, so that its buffer may be tiny.
+            // The generator's own memory is not being measured, so its buffer can be tiny.
             let mut connection = Connection::open(&shared, number, 256).await?;
             if shared.plan.log_in {
                 let user = shared.user(number as u64);

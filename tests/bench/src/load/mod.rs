@@ -232,7 +232,7 @@ impl Snapshot {
 async fn window(shared: &Arc<Shared>, groups: &[Group]) -> Result<Outcome> {
     let workers: Vec<_> =
         (0..shared.plan.conns).map(|number| tokio::spawn(worker(Arc::clone(shared), number))).collect();
-    // With a number of operations the whole run is the window.
+    // If a number of operations is given, the whole run is the measured window.
     if shared.left.is_none() {
         tokio::time::sleep(Duration::from_secs_f64(shared.plan.warm)).await;
     }
@@ -271,7 +271,7 @@ async fn worker(shared: Arc<Shared>, number: usize) -> Result<Tally> {
         };
         match ended {
             Ok(()) => break,
-            // What breaks because the run is over is no error.
+            // A failure caused by the end of the run does not count as an error.
             Err(_) if shared.phase() == Phase::Stop => break,
             Err(error) => {
                 tally.failed(&format!("{error:#}"));

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{Group, Snapshot};
 use crate::process;
 
-/// Longest time that is told apart from longer ones.
+/// The longest latency that is recorded exactly. Longer ones are not distinguished.
 const LONGEST_MICROS: u64 = 60_000_000;
 
 pub(super) struct Tally {
@@ -52,9 +52,9 @@ impl Tally {
 #[serde(rename_all = "camelCase")]
 pub struct Outcome {
     pub seconds: f64,
-    /// Operations that ended well inside it; connections held in mode `idle`.
+    /// The operations that succeeded within the window, or the connections held in mode `idle`.
     pub operations: u64,
-    /// The same per second.
+    /// The successful operations per second.
     pub operations_per_second: f64,
     /// Half of the operations took no longer.
     pub p50_micros: u64,
@@ -65,11 +65,11 @@ pub struct Outcome {
     pub max_micros: u64,
     /// Operations that failed or had another result than expected.
     pub errors: u64,
-    /// What the last of them was.
+    /// The description of the last error.
     pub last_error: String,
     /// CPU time of the generator itself, per operation.
     pub own_cpu_micros: f64,
-    /// Cores that somebody who is not watched kept busy; above 0.3 the window is disturbed.
+    /// The cores that unwatched processes kept busy. Above 0.3, the window counts as disturbed.
     pub other_cores: f64,
     /// Cores that the hypervisor took away.
     pub stolen_cores: f64,
@@ -82,7 +82,7 @@ pub struct Outcome {
 #[serde(rename_all = "camelCase")]
 pub struct Watched {
     pub cpu_micros: f64,
-    /// The part of it in user space.
+    /// The part of the CPU time that was spent in user space.
     pub user_micros: f64,
     /// Resident memory before the connections were opened (mode `idle`, else 0).
     pub rss_kb_before: u64,

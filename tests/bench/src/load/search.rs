@@ -28,7 +28,8 @@ pub(super) async fn work(shared: &Shared, worker: usize, tally: &mut Tally) -> R
     // One request is prepared; each one sent is a copy with its own message ID.
     let request = wire::message(wire::FIRST_ID, &request::search(&shared.name(user), Scope::Base, &filter, &[], 0));
     let id_at = wire::header_length(&request) + 2;
-    // At most `depth` are in flight, so that many slots tell them apart by the low bits of the ID.
+    // At most `depth` requests are in flight, so with at least that many slots, the low bits of the message ID identify
+    // each one.
     let mut sent = vec![Instant::now(); depth.next_power_of_two()];
     let mask = sent.len() - 1;
     let mut next = wire::FIRST_ID + 16;

@@ -21,7 +21,7 @@ use crate::{tls, wire};
 pub const SEARCHERS: u32 = 100;
 /// A part of the name of the stale device.
 pub const DEVICE: &str = "uid=stale-device,";
-/// One in so many clients leaves after its login. haproxy would otherwise need more than 20,000 open files.
+/// One in this many clients leaves after its login. haproxy would otherwise need more than 20,000 open files.
 const LEAVING: u32 = 10;
 
 const ARRIVAL: Duration = Duration::from_secs(1);
@@ -43,7 +43,7 @@ pub struct Storm {
     /// From the start until the last client has the answer to its bind.
     pub logged_in: Duration,
     pub resumed: u32,
-    /// Of the searchers and the device, from the time at which a request was due.
+    /// The 99th percentile latency of the searchers and the device, from the time at which a request was due.
     pub p99: Duration,
     /// Of all clients: wrong result codes, lost connections and timeouts.
     pub errors: u64,
@@ -169,7 +169,8 @@ async fn keep_working(regulars: Vec<Regular>, is_over: &Arc<AtomicBool>) -> Resu
 }
 
 impl Regular {
-    /// Sends every request that was due before the end, so that a pause of the server counts for all that it delayed.
+    /// Sends every request that was due before the end, so that a pause of the server counts against every request that
+    /// it delayed.
     async fn work(&mut self, mut due: Instant, is_over: &AtomicBool, times: &mut Vec<Duration>) -> Result<()> {
         let mut end = None;
         for id in wire::FIRST_ID + 1..u32::MAX {

@@ -9,7 +9,7 @@ use super::attempt::Outcome;
 
 #[derive(Clone, Debug)]
 pub struct Attempt {
-    /// When it began, counted from the start of the clients.
+    /// When the attempt began, counted from the start of the clients.
     pub at: Duration,
     /// How long it took, including retries and any time to connect.
     pub took: Duration,
@@ -32,7 +32,7 @@ impl Log {
         self.attempts.len()
     }
 
-    /// Whether there is none.
+    /// Whether the log has no attempts.
     pub fn is_empty(&self) -> bool {
         self.attempts.is_empty()
     }
@@ -45,7 +45,7 @@ impl Log {
         self.filter(|attempt| attempt.name == name)
     }
 
-    /// Those that began in this span.
+    /// The attempts that began in this time span.
     pub fn between(&self, from: Duration, to: Duration) -> Self {
         self.filter(|attempt| (from..to).contains(&attempt.at))
     }
@@ -65,7 +65,7 @@ impl Log {
         count(self.attempts.iter().flat_map(|attempt| &attempt.before))
     }
 
-    /// Attempts that came to their answer only by a further try.
+    /// The number of attempts that got their answer only after a retry.
     pub fn retried(&self) -> usize {
         self.attempts.iter().filter(|attempt| !attempt.before.is_empty()).count()
     }

@@ -18,7 +18,8 @@ pub use self::log::{Attempt, Log};
 use crate::ldap::Connection;
 use crate::wait::Stopwatch;
 
-/// The most tries of one attempt whose connection ends: for a client that retries at once, and for one that backs off.
+/// The maximum number of tries of one attempt whose connection ends: for a client that retries at once, and for one
+/// that backs off.
 const MAX_TRIES: [u32; 2] = [5, 12];
 /// The first and the longest pause of a client that backs off. Each pause is twice the one before.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
@@ -73,7 +74,7 @@ impl Clients {
         self
     }
 
-    /// A new connection for each attempt, as a login has it.
+    /// Opens a new connection for each attempt, as a typical login does.
     pub fn connecting_anew(mut self) -> Self {
         self.keep = false;
         self
@@ -113,7 +114,7 @@ impl Clients {
     }
 }
 
-/// Clients at work. They stop when this is dropped.
+/// Running clients. They stop when this is dropped.
 #[derive(Debug)]
 pub struct Running {
     shared: Arc<Shared>,
@@ -129,12 +130,12 @@ struct Shared {
 }
 
 impl Running {
-    /// Time since they began: the clock of the log.
+    /// The time since the clients started, which is the clock of the log.
     pub fn now(&self) -> Duration {
         self.shared.watch.elapsed()
     }
 
-    /// Where they connect from now on. Connections that are open stay.
+    /// Sets where the clients connect from now on. Open connections stay.
     pub fn retarget(&self, targets: Vec<SocketAddr>) {
         assert!(!targets.is_empty(), "clients need an address");
         *self.shared.targets.write() = targets;
@@ -144,14 +145,14 @@ impl Running {
         Log { attempts: self.shared.attempts.lock().clone() }
     }
 
-    /// Waits until so many attempts have been made.
+    /// Waits until the given number of attempts has been made.
     pub fn until(&self, attempts: usize) {
         crate::wait::until_true(&format!("{attempts} attempts"), Duration::from_secs(60), || {
             self.shared.attempts.lock().len() >= attempts
         });
     }
 
-    /// Stops them, waits for the attempts under way, and returns the whole log.
+    /// Stops the clients, waits for the attempts under way, and returns the whole log.
     pub fn stop(mut self) -> Log {
         self.shared.stop.store(true, Ordering::Relaxed);
         for thread in self.threads.drain(..) {
@@ -169,7 +170,8 @@ impl Drop for Running {
 
 fn client(number: usize, plan: &Clients, shared: &Shared) {
     let mut connection: Option<(SocketAddr, Connection)> = None;
-    // Spread over the pause, so that they do not all come in the same moment. The first attempt of each comes at once.
+    // Spread the clients over the pause, so that their attempts do not all come at the same moment. Each client's first
+    // attempt is sent at once.
     let phase = plan.pause.mul_f64(number as f64 / plan.count as f64);
     let mut turn = number;
     for round in 0.. {

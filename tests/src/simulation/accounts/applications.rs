@@ -1,6 +1,6 @@
-//! Turns the hosts of a plan into named applications, each of whose binds comes from another pod.
+//! Turns the hosts of a plan into named applications, whose binds each come from a different pod.
 //!
-//! The oracle goes on seeing the hosts. So an application must get what one address gets, and no more.
+//! The oracle still sees the original hosts, so an application must get exactly the same limits as a single address.
 
 use std::cell::Cell;
 
@@ -17,7 +17,8 @@ pub(super) struct Applications {
 }
 
 impl Applications {
-    /// Names no host, every second one, or all. It draws no random number, so the rest of the run does not depend on it.
+    /// Turns no hosts, every second host, or all hosts into named applications. It draws no random number, so the rest
+    /// of the run is unaffected.
     pub(super) fn of_seed(seed: u64) -> Self {
         let is_named = |number: &u8| match seed % 3 {
             0 => false,

@@ -1,5 +1,5 @@
-//! A guesser who ends a run of wrong passwords with the right one. If that reaches the directory, any of the others
-//! would have, so the run was checked, whatever the members have counted.
+//! An attacker who ends a run of incorrect passwords with the correct one. If the correct one reaches the directory,
+//! any of the others would have too, so the whole run counts as checked, whatever the members have counted.
 
 use std::cell::RefCell;
 use std::net::Ipv4Addr;
@@ -28,7 +28,8 @@ pub(super) async fn attack(world: Rc<World>, attack: Attack) {
 async fn run(world: &Rc<World>, attack: &Attack) {
     let &Attack { name, source, manner, member, guesses, .. } = attack;
     let began = world.now();
-    // A sprayed password is rightly refused unchecked until the account has logged in, which may happen within the run.
+    // A sprayed password is correctly rejected without a check until the account has logged in, which may happen within
+    // the run.
     let has_logged_in = world.first_logins.borrow().get(&name).is_some_and(|at| at.after(MARGIN) < began);
     let login = |password| Login {
         member: member.unwrap_or_else(|| world.pick(world.members.len())),
@@ -48,7 +49,7 @@ async fn run(world: &Rc<World>, attack: &Attack) {
         }
     }
     if manner != Manner::AtOnce {
-        // Otherwise the right password could come to a member that has not yet heard that the source is stopped.
+        // Otherwise, the correct password could reach a member that has not yet learned that the source is blocked.
         world.time.sleep(MARGIN).await;
     }
     let right = login(world.right_password(name.account));
@@ -66,9 +67,10 @@ async fn run(world: &Rc<World>, attack: &Attack) {
         return;
     }
     world.report.borrow_mut().runs_proven += 1;
-    // In a burst, the right password has queued only behind the guesses at its own member. Under a name that the member
-    // had to look up, it has not queued behind those that were still reading. Its password had no part in that, so one of
-    // them that was stopped would have been stopped as the right one too, and is not "checked" in the manual's sense.
+    // In a burst, the correct password has queued only behind the guesses at its own member. If the member had to look
+    // up the name, it has not queued behind guesses that were still reading the account. The order does not depend on
+    // the password, so a guess that was blocked would also have been blocked if it were correct, and is not "checked"
+    // in the manual's sense.
     for (guess, at, ended) in refused.take() {
         let came_later = arrival.is_some_and(|right| ended.arrival > Some(right));
         if manner != Manner::AtOnce || (guess.member == right.member && !came_later) {
@@ -81,7 +83,7 @@ async fn guess(world: Rc<World>, login: Login, refused: Refused) {
     let is_locked = || world.servers.borrow().iter().all(|server| server.is_locked(login.name.account, world.now()));
     let (at, was_locked) = (world.now(), is_locked());
     let ended = world.present(login).await;
-    // As in `tally_held_back`, no password is checked while not even the right one would have logged in.
+    // As in `tally_held_back`, a password does not count as checked while even the correct one would be rejected.
     if !(matches!(ended.told, Told::Directory(_) | Told::Unread) || was_locked && is_locked()) {
         refused.borrow_mut().push((login, at, ended));
     }

@@ -30,8 +30,8 @@ const ASKED_EVERY: u64 = 32;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ended {
     pub(super) told: Told,
-    /// Tells in which order binds have come to the queue of their account. If the member does not know whose name it is,
-    /// a bind comes there only with the end of its first read.
+    /// The order in which binds joined their account's queue. If the member does not know which account the name
+    /// belongs to, the bind joins only after its first read.
     pub(super) arrival: Option<u64>,
 }
 

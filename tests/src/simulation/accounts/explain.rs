@@ -1,4 +1,4 @@
-//! What the help desk would be told at this moment, and what must be true of it.
+//! Checks that what `explain` would tell the help desk at this moment is true.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -29,7 +29,7 @@ pub(super) struct Device {
     passwords: BTreeSet<u32>,
 }
 
-/// What `explain` has to go by.
+/// The information that is available to `explain`.
 #[derive(Clone, Copy, Debug)]
 enum Knows {
     All,
@@ -54,7 +54,7 @@ impl World {
         }
     }
 
-    /// Holds the first sentence against a direct bind with the right password.
+    /// Compares the first sentence of `explain` with the result of a direct bind with the correct password.
     pub(super) fn must_be_explained(&self, member: usize, server: usize, account: usize) {
         let failed_here = self.histories.borrow().get(&(server, account)).map(|history| history.failed_here);
         let (gets_in, gets_in_soon, has_passed_here) = {
@@ -91,7 +91,8 @@ impl World {
         self.histories.borrow().iter().any(|((_, of), history)| *of == account && history.failed_elsewhere.0 > 0)
     }
 
-    /// A password was held back. If it could be the owner's new one, she cannot log in at once.
+    /// Called after a password was throttled. If it could be the user's new password, `explain` must not say that the
+    /// user can log in immediately.
     pub(super) fn must_not_be_called_open(&self, Login { member, name, password, .. }: Login, server: usize) {
         if password < GUESSES || self.plan.reads_fail || self.plan.members > 1 {
             return;
@@ -102,7 +103,7 @@ impl World {
         }
     }
 
-    /// Returns the time until which `explain` at its member says that the source of this login is stopped.
+    /// Returns the time until which `explain` at the login's member says that the source of this login is blocked.
     pub(super) fn stop_for(&self, Login { member, name, source, .. }: Login) -> Option<Tick> {
         self.plan.reserve.and(self.plan.extra_guesses)?;
         let state = self.servers.borrow()[0].read(name.account, self.now());
@@ -110,7 +111,7 @@ impl World {
         stop.applies_to(self.as_seen(source)).then_some(stop.until)
     }
 
-    /// Holds what [`Self::stop_for`] has said just before a bind against its answer.
+    /// Compares what [`Self::stop_for`] returned just before a bind with the bind's result.
     pub(super) fn must_meet_stop(&self, login: Login, stopped_until: Option<Tick>, told: Told, began: Tick) {
         let is_wrong = match stopped_until {
             // A member may not know that the name belongs to the account: if it cannot read that, or if it refuses a sprayed
@@ -118,7 +119,7 @@ impl World {
             Some(until) => {
                 !matches!(told, Told::Stopped | Told::Sprayed) && self.now() < until && !self.plan.reads_fail
             }
-            // A bind that waits may be stopped for the guesses that are ahead of it.
+            // A waiting bind may be blocked because of the guesses that are ahead of it.
             None => told == Told::Stopped && self.now() == began && !self.lacks_read(login),
         };
         if is_wrong && !self.guessing.borrow()[login.name.account].tally.was_freed_since(began) {

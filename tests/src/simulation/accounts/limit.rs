@@ -1,4 +1,4 @@
-//! Tells the [promises about guessing](super::super::guessing) what happens to each account, and lets them judge.
+//! Reports each account's events to the [promises about guessing](super::super::guessing), which check them.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -42,7 +42,7 @@ impl Guessing {
 }
 
 impl World {
-    /// Returns the time from now until gossip has told all members.
+    /// Returns the time from now until gossip has reached all members.
     fn until_known(&self) -> Range<Tick> {
         let now = self.now();
         let parted = &self.plan.parted;
@@ -50,7 +50,7 @@ impl World {
         now..if is_cut_off { parted.end } else { now }.after(MARGIN)
     }
 
-    /// Notes what a server has made of a bind through a member.
+    /// Records a server's result for a bind that a member forwarded.
     pub(super) fn tally_check(&self, login: Login, server: usize, check: Check) {
         match check {
             Check::Right => {
@@ -65,7 +65,7 @@ impl World {
         }
     }
 
-    /// Notes a bind that has not logged in, at the moment at which that is decided.
+    /// Records a failed bind at the moment of the decision.
     pub(super) fn tally_refusal(&self, login: Login, told: Told) {
         let Login { name, password, source, .. } = login;
         let now = self.now();
@@ -83,8 +83,8 @@ impl World {
         }
     }
 
-    /// Notes a password that is held back from this server. A member that cannot read the account does that during a lock too,
-    /// when not even the right password would have logged in.
+    /// Records a password that is throttled instead of being sent to this server. A member that cannot read the account
+    /// also throttles during a lockout, when even the correct password would be rejected.
     pub(super) fn tally_held_back(&self, login: Login, server: usize) {
         if login.password >= GUESSES && !self.servers.borrow()[server].is_locked(login.name.account, self.now()) {
             self.must_be_within_limit(login, Proof::HeldBack, self.now());
@@ -115,7 +115,8 @@ impl World {
         guessing.twin.flushed(self.until_known());
     }
 
-    /// Notes a change that is made at the first server now. A member sees it with its next read of a server that has it.
+    /// Notes a change that is made at the first server now. A member sees it with its next read of a server that has
+    /// replicated the change.
     pub(super) fn tally_change(&self, account: usize) {
         let now = self.now();
         let lag = self.plan.lags.iter().copied().max().unwrap_or_default();
@@ -125,7 +126,7 @@ impl World {
         guessing.twin.changed(now..known);
     }
 
-    /// Promise 1.
+    /// Checks promise 1: attackers check no more passwords than the guess limit allows.
     pub(super) fn must_be_within_limit(&self, login: Login, proof: Proof, at: Tick) {
         let account = login.name.account;
         let counted = self.guessing.borrow_mut()[account].tally.checked(login.password, proof, at, self.now());
@@ -135,14 +136,15 @@ impl World {
         }
     }
 
-    /// Returns true if the member cannot know of a change. For stopped sources it reads the account once in
+    /// Returns true if the member cannot know of a change. For blocked sources it reads the account once in
     /// `checkSeconds`, and that read has failed.
     pub(super) fn lacks_read(&self, login: Login) -> bool {
         let until = self.unread_until.borrow().get(&(login.member, login.name.account)).copied();
         until.is_some_and(|until| self.now() <= until)
     }
 
-    /// Promises 2 and 3. Whether a source is stopped does not depend on its password, so they are checked for every one.
+    /// Checks promises 2 and 3, which say when a source may be blocked. A block does not depend on the password, so
+    /// they are checked for every password.
     pub(super) fn must_have_cause_to_stop(&self, login: Login, began: Tick) {
         let account = login.name.account;
         let mut report = self.report.borrow_mut();

@@ -1,13 +1,14 @@
-//! Simulates members that read account state, in front of directories whose replicas lag. Around them are owners,
+//! Simulates members that read account state, in front of directories whose replicas lag. Around them are users,
 //! devices with old passwords, brute-force attacks, password changes and unlocks at the directory, flushes, and reads
 //! that fail. In two runs of three, clients come through named applications with changing addresses.
 //!
 //! Checked against what the directory itself counts:
 //! * With soft lockout, binds through the members never lock an account.
 //! * A wrong password reaches the directory once until the account changes, under all names together.
-//! * A right password is accepted `checkSeconds` after the directory has it, and the last good one always, under every name.
-//! * Guessers check no more passwords than the stated limit. A source is stopped only if the account would be locked
-//!   directly, and that is the one exception to the line above ([`super::guessing`]).
+//! * A correct password is accepted `checkSeconds` after the directory has it, and the last known-good one always,
+//!   under every name.
+//! * Attackers check no more passwords than the stated limit. A source is blocked only if the account would be locked
+//!   without the proxy, and that is the one exception to the line above ([`super::guessing`]).
 //! * The first sentence of `explain` agrees with a direct bind of the right password, and with the soft lockout.
 //!
 //! The per-account lock and the lease for a password are plain semaphores here. `super::cluster` checks that members
@@ -33,7 +34,7 @@ pub enum Fault {
     NoTurns,
     /// The read after a refusal always shows an unlocked account that has counted the failure.
     EveryRefusalLooksCounted,
-    /// Reads hide password changes, so a remembered password never gets another attempt.
+    /// Reads hide password changes, so a cached failed password never gets another attempt.
     ChangesAreIgnored,
     /// During a partition, members try passwords at the same time, instead of each in its own time slice.
     NoSlices,
@@ -41,9 +42,9 @@ pub enum Fault {
     RecordsAreNotShared,
     /// `explain` does not ask the soft lockout.
     SoftLockoutIsNotAsked,
-    /// `explain` treats a record that began at a recent restart as if it were complete.
+    /// `explain` treats a failure history that began at a recent restart as if it were complete.
     RestartIsNotTold,
-    /// While the failure of a former password counts, the guesses that are held back reach the directory all the same.
+    /// While the failure of a former password still counts, throttled guesses reach the directory anyway.
     OldPhoneEndsProtection,
     /// The members do not limit guessing, whatever the configuration says.
     NoLimit,
@@ -51,16 +52,16 @@ pub enum Fault {
     NoExtraGuesses,
     /// The members refuse every sprayed password that is wrong, without counting it.
     SpraysAreNotCounted,
-    /// The members go by the addresses of an application's pods.
+    /// The members use the addresses of an application's pods as sources, instead of the named application.
     ApplicationsAreNotNamed,
 }
 
-/// Runs one seed, with a fault built in or without.
+/// Runs one seed, optionally with an injected fault.
 pub fn run(seed: u64, fault: Option<Fault>) -> Result<Report, Violation> {
     run_in(seed, Cast::WithAttacks, fault)
 }
 
-/// Runs one seed with `extraGuesses: -1`, and without the attacks on that limit.
+/// Runs one seed with `extraGuesses: -1`, and without the attacks on the guess limit.
 pub fn run_without_limit(seed: u64, fault: Option<Fault>) -> Result<Report, Violation> {
     run_in(seed, Cast::WithoutLimit, fault)
 }

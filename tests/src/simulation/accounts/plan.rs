@@ -45,14 +45,14 @@ pub(super) struct Client {
     pub(super) source: Source,
     pub(super) presents: Presents,
     pub(super) every: Duration,
-    /// Binds at the same time.
+    /// The number of concurrent binds.
     pub(super) at_once: u32,
     pub(super) active: Range<Tick>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Presents {
-    /// The owner's present password.
+    /// The user's current password.
     Right,
     Always(u32),
     /// A different password each time.
@@ -64,13 +64,13 @@ pub(super) enum Presents {
 pub(super) struct Attack {
     pub(super) at: Tick,
     pub(super) name: Name,
-    /// `None`: another one for each password.
+    /// The source of the attack. `None`: a different source for each password.
     pub(super) source: Option<Source>,
-    /// `None`: any, for each password.
+    /// The member that is attacked. `None`: any member, chosen for each password.
     pub(super) member: Option<usize>,
     pub(super) manner: Manner,
     pub(super) runs: u32,
-    /// In each run.
+    /// The number of guesses in each run.
     pub(super) guesses: u32,
 }
 
@@ -78,7 +78,7 @@ pub(super) struct Attack {
 pub(super) enum Manner {
     OneByOne,
     AtOnce,
-    /// One by one, each after it was sprayed.
+    /// The passwords are sent one by one, each after it was sprayed across other names.
     Sprayed,
 }
 
@@ -95,7 +95,7 @@ pub(super) enum Action {
     Unlock(usize),
     /// The help desk flushes the account at a member.
     Flush(usize),
-    /// Another application sends a wrong password, past the proxies.
+    /// Another application sends a wrong password, bypassing the proxies.
     Elsewhere(usize),
 }
 
@@ -115,7 +115,8 @@ pub(super) struct Plan {
     /// True if all binds of a name go to the same server.
     pub(super) affinity: bool,
     pub(super) settings: Settings,
-    /// Failures that the soft lockout leaves to others. `None`: off.
+    /// The number of failures that soft lockout reserves for binds that bypass the proxy. `None`: soft lockout is
+    /// disabled.
     pub(super) reserve: Option<u32>,
     /// `None`: guessing is not limited.
     pub(super) extra_guesses: Option<u32>,
@@ -131,7 +132,7 @@ pub(super) struct Plan {
 }
 
 pub(super) const START: Tick = Tick(3_600_000);
-/// Passwords from here on are guesses.
+/// Passwords with this number or higher are guesses.
 pub(super) const GUESSES: u32 = 1_000_000;
 /// The numbers of the hosts from which clients and attacks come.
 pub(super) const HOSTS: Range<u8> = 1..5;
@@ -202,7 +203,7 @@ impl Plan {
         plan
     }
 
-    /// Sets a limit on guessing, and adds guessers who try to get beyond it.
+    /// Sets a guess limit, and adds attackers who try to exceed it.
     pub(super) fn add_attacks(&mut self, random: &mut ChaCha8Rng) {
         self.extra_guesses = [None, Some(0), Some(4), Some(8), Some(16), Some(40), Some(40)][random.random_range(0..7)];
         let limit = self.extra_guesses.unwrap_or_default() + 2 * self.settings.threshold as u32;
@@ -213,7 +214,7 @@ impl Plan {
             };
             // One long run must not get through. Short ones may, but their logins must not renew the extra guesses.
             let is_long = random.random_bool(0.6);
-            // The owner and her devices have the first two addresses.
+            // The user and the user's devices have the first two addresses.
             let source = host(random.random_range(HOSTS));
             self.attacks.push(Attack {
                 at: Tick(random.random_range(START.0..self.end.0)),

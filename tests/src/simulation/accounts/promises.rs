@@ -20,15 +20,15 @@ pub(super) const MARGIN: Duration = Duration::from_millis(100);
 /// Where the answer to a client came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Told {
-    /// By the directory.
+    /// The directory answered.
     Directory(Check),
-    /// The password is remembered as wrong.
+    /// The password is cached as known-bad.
     Remembered,
-    /// The soft lockout does not try it.
+    /// Soft lockout throttled the password.
     HeldBack,
-    /// By the answer to an identical bind.
+    /// The bind waited for an identical bind and shared its answer.
     Waited,
-    /// The source has guessed too much.
+    /// The source is blocked after too many guesses.
     Stopped,
     /// The password has failed for many other names.
     Sprayed,
@@ -86,7 +86,8 @@ impl World {
             if is_unforeseen {
                 history.failed_unforeseen = Some(now);
             }
-            // The manual's other causes for a report are all unforeseen failures.
+            // The other causes that the manual lists for such a report are all failures that the member could not
+            // foresee.
             let is_unread =
                 matches!(unprotected, Some(UnprotectedAttempt::Unreadable | UnprotectedAttempt::TooManyGuesses));
             if check == Check::Right {
@@ -107,16 +108,16 @@ impl World {
         (check, has_locked)
     }
 
-    /// Returns the counter of the oldest read that a member may still go by at this time. The directory cannot tell it once
-    /// a failure has begun a new window.
+    /// Returns the failure count of the oldest read that a member may still rely on at this time. The directory no
+    /// longer has that count once a failure has started a new observation window.
     fn count_of_oldest_read(&self, server: usize, account: usize, at: Tick) -> Option<u32> {
         let read_at = Tick(at.0 - CHECK.as_millis() as u64);
         let lost = self.history(server, account).count_before_new_window.filter(|(began, _)| read_at < *began);
         self.servers.borrow()[server].read(account, read_at).failures.max(lost.map(|(_, count)| count))
     }
 
-    /// Returns true for a former password of which the member cannot know yet that it was changed: no read has shown the
-    /// change to this bind, and gossip has had no time to tell of a failure.
+    /// Returns true for a former password of which the member cannot know yet that it was changed: no read has shown
+    /// the change to this bind, and gossip has had no time to spread a failure.
     fn may_be_taken_for_good(&self, login: Login, server: usize, read: LastRead) -> bool {
         let key @ (account, _) = (login.name.account, login.password);
         let History { changed, changed_unseen, .. } = self.history(server, account);
@@ -127,10 +128,11 @@ impl World {
     }
 
     /// Returns true if the lock that has just begun is among the listed limits of the soft lockout:
-    /// * A good password is sent without a read. So just after a change it can fail together with a guess that has used the
-    ///   last attempt of the budget, with the logins of a burst, or with those of too many members. That excuses a lock at
-    ///   that moment, and none later: an old phone beside a guesser must not lock its account.
-    /// * A failure that did not pass the members still counts.
+    /// * A known-good password is sent without a read. So just after a change it can fail together with a guess that
+    ///   has used the last attempt of the budget, with the logins of a burst, or with those of too many members. That
+    ///   excuses a lock at that moment, and none later: a phone with an old password must not lock an account that is
+    ///   also under attack.
+    /// * A failure that bypassed the members still counts.
     /// * A member has reported that it could not read the account, and that read has failed within `checkSeconds`.
     fn may_lock(&self, server: usize, account: usize) -> bool {
         let history = self.history(server, account);
@@ -167,7 +169,7 @@ impl World {
         let retention = match retention {
             // Nothing was stored: another member purged the name meanwhile, or already had the same failure.
             _ if !has(|effect| matches!(effect, StoreEffect::Learned { .. })) => Retention::Nothing,
-            // A refusal by a distrusted server holds for its TTL at most.
+            // A rejection by a suspect server is cached for at most its TTL.
             Retention::UntilChange(version) if !effects.iter().any(|effect| is_tied_to(effect, version)) => {
                 Retention::PlainTtl
             }
@@ -234,7 +236,7 @@ impl World {
         is_known && history.changed < tried.at && !self.was_parted_since(tried.at)
     }
 
-    /// Checks that a right password is refused only for as long as no member can know that it is right.
+    /// Checks that a correct password is rejected only while no member can know that it is correct.
     pub(super) fn must_be_fair(&self, login: Login, told: Told, began: Tick) {
         if told == Told::Stopped {
             self.report.borrow_mut().presented += 1;
@@ -246,8 +248,8 @@ impl World {
         let tries = *self.tries.borrow_mut().entry((account, login.password)).and_modify(|it| *it += 1).or_insert(1);
         report.cached += u64::from(told == Told::Remembered);
         report.held_back += u64::from(told == Told::HeldBack);
-        // After a member has held a password back, it gives the same answer from its cache for up to `CHECK`. That
-        // looks like a remembered failure, but has to be judged as holding back.
+        // After a member has throttled a password, it gives the same answer from its cache for up to `CHECK`. That
+        // looks like a cached failure, but must be judged as throttling.
         let held_back = self.held_back.borrow().get(&(login.member, login.name)).copied();
         let is_repeated = held_back.is_some_and(|(at, _)| began < at.after(CHECK));
         let is_from_cache = told == Told::Remembered;
@@ -270,7 +272,7 @@ impl World {
             let failures = self.count_of_oldest_read(server, account, began);
             failures.is_some_and(|failures| failures > 0 && failures + failures.min(2) >= threshold)
         };
-        // With the soft lockout, a stale password also leaves the last attempt of the budget.
+        // With soft lockout, a stale password also must not use the last attempt of the budget.
         let budget = threshold - self.plan.reserve.unwrap_or(2).min(threshold - 2).max(1);
         let has_no_room_for_stale = |server: usize| {
             let failures = self.count_of_oldest_read(server, account, began);
@@ -286,7 +288,7 @@ impl World {
         let is_unfair = match (told, tried) {
             // The same password was set twice, and the member read the account at a replica that lacks the second
             // change and has failures. Versions have no order, so the older one looks like yet another change, and the
-            // password no longer counts as known. The manual lists this case.
+            // password no longer counts as known-good. The manual lists this case.
             (Told::HeldBack, _) if held_back.is_some_and(|(_, read_at)| lags_with_failures(read_at)) => false,
             // The password was changed, and one more failure would lock the account. It may have been set to the same
             // value again, but the only way to find out is an attempt that could lock.
@@ -294,12 +296,12 @@ impl World {
                 false
             }
             // A password that was presented more often than the threshold is probably stored in a device. It is treated
-            // as stale, and does not get the attempts that are left for the owner.
+            // as stale, and does not get the attempts that are left for the user.
             (_, Some(_)) if tries > threshold && (0..servers.len()).any(has_no_room_for_stale) => false,
-            // So is a former password that has failed since. That holds also if the help desk has set it again.
+            // A former password that has failed since is also treated as stale, even if the help desk has set it again.
             (_, Some(_)) if is_former && (0..servers.len()).any(has_no_room_for_stale) => false,
-            // So is a password that has failed under one name, has logged in under the other, and was then set again. The
-            // manual lists it as one that "looks like the one from before a change".
+            // A password is also stale if it failed under one name, logged in under the other, and was then set again.
+            // The manual lists it as one that "looks like the one from before a change".
             (Told::Remembered, None)
                 if has_failed
                     && let_in.is_some_and(|(_, at, _)| histories().any(|history| at < history.changed))
@@ -310,12 +312,12 @@ impl World {
             // A success under one name has cleared `tried`, but under the other name the password may have failed at a
             // replica that was behind, and still be remembered.
             (Told::Remembered, None) if has_failed && servers.len() > 1 => false,
-            // Another password was held back, and this one is only remembered from before the change. The manual refuses
-            // it "for `checkSeconds`", even if it has logged in under the other name by then.
+            // Another password was throttled, and this one is only remembered from before the change. The manual
+            // refuses it "for `checkSeconds`", even if it has logged in under the other name by then.
             (Told::HeldBack, _) if is_from_cache && has_failed && began <= known.after(CHECK) => false,
-            // Holding back is wrong if the password has logged in, under either name, since the last change or unlock,
-            // and gossip has had the time to tell all members. At the server that checked it, the change must have come
-            // before the login. `known` does not cover a change that is still being replicated.
+            // Throttling is wrong if the password has logged in, under either name, since the last change or unlock,
+            // and gossip has had the time to reach all members. At the server that checked it, the change must have
+            // come before the login. `known` does not cover a change that is still being replicated.
             (Told::HeldBack, _) => let_in.is_some_and(|(_, at, server)| {
                 at > known.after(MARGIN)
                     && has_last_change(server)

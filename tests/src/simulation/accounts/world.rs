@@ -1,4 +1,4 @@
-//! The members, the servers and everybody around them.
+//! The simulated members, servers, clients, and administrators.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -67,7 +67,7 @@ pub(super) struct Tried {
     pub(super) checked_at: Tick,
     /// When the member had the answer and the read after it.
     pub(super) at: Tick,
-    /// Its number among the failures of the account.
+    /// The sequence number of this failure among the account's failures.
     pub(super) number: u32,
     pub(super) retention: Retention,
     /// The members may refuse the password until then, although it has become right.
@@ -81,7 +81,8 @@ pub(super) struct Tried {
 pub(super) struct History {
     /// When this server got the present password.
     pub(super) changed: Tick,
-    /// When it got a password that was set in the same second as the one before, so that the entry shows no change.
+    /// When this server got a password that was set in the same second as the one before, so that the entry shows no
+    /// change.
     pub(super) changed_unseen: Tick,
     pub(super) unlocked: Tick,
     /// The last failure that did not come from a member.
@@ -90,7 +91,7 @@ pub(super) struct History {
     pub(super) failed_here: Tick,
     /// When a failure last began a new window, and the counter that a read `checkSeconds` before that has shown.
     pub(super) count_before_new_window: Option<(Tick, u32)>,
-    /// The last failure of a former password that its member had to take for the good one.
+    /// The last failure of a former password that the member still had to treat as known-good.
     pub(super) failed_unforeseen: Option<Tick>,
     /// Set if, since the last success, a member has reported that it sent a password although it could not read the
     /// account. It is `checkSeconds` after that read.
@@ -108,7 +109,7 @@ pub(super) struct World {
     pub(super) tried: RefCell<HashMap<(usize, u32), Tried>>,
     /// How often each password of an account was presented.
     pub(super) tries: RefCell<HashMap<(usize, u32), u32>>,
-    /// When each member last held a password of a name back, and at which server it had read the account.
+    /// When each member last throttled a password for a name, and at which server it had read the account.
     pub(super) held_back: RefCell<HashMap<(usize, Name), (Tick, usize)>>,
     /// When a password last succeeded under a name.
     pub(super) succeeded: RefCell<HashMap<(Name, u32), Tick>>,
@@ -124,9 +125,9 @@ pub(super) struct World {
     pub(super) were_wrong: RefCell<HashSet<(usize, u32)>>,
     /// The password of each account's last login, and when and at which server that password first succeeded.
     pub(super) let_in: RefCell<HashMap<usize, (u32, Tick, usize)>>,
-    /// What the tables of devices have about each account.
+    /// What the device tables contain for each account.
     pub(super) devices: RefCell<HashMap<usize, Device>>,
-    /// By account.
+    /// The guessing state of each account.
     pub(super) guessing: RefCell<Vec<Guessing>>,
     pub(super) first_logins: RefCell<HashMap<Name, Tick>>,
     /// The binds without an answer, with their start, the oldest first.
@@ -258,7 +259,8 @@ impl World {
         self.arrivals.replace(self.arrivals.get() + 1)
     }
 
-    /// Returns the number of the new bind. One that waits for ever would break no other promise, so it is noticed here.
+    /// Returns the number of the new bind. A bind that waits forever would violate no other check, so it is detected
+    /// here.
     pub(super) fn note_begin(&self, login: Login) -> u64 {
         let mut under_way = self.under_way.borrow_mut();
         if let Some((oldest, _)) = under_way.values().next().filter(|(_, at)| self.now().since(*at) > LONGEST_BIND) {
@@ -395,7 +397,7 @@ impl World {
         self.note(action.account(), || format!("{action:?}"));
         match action {
             Action::Change(account) => {
-                // Half the time to a password that a device already sends.
+                // Half the time, change to a password that a device already sends.
                 let password = if self.pick(2) == 0 { self.pick(4) as u32 } else { self.fresh_password() };
                 self.tally_change(account);
                 let clears_counter = !matches!(self.plan.settings.kind, Kind::ActiveDirectory { .. });

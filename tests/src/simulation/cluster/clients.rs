@@ -37,7 +37,7 @@ impl World {
         self.after(pause, Event::Client { client });
     }
 
-    /// Something is done to an account, at the directory or at some node.
+    /// Applies an action to an account, at the directory or at a member.
     pub(super) fn action(&mut self, name: usize, action: Action) {
         let serving = self.serving();
         let somewhere = (!serving.is_empty()).then(|| serving[self.random.random_range(0..serving.len())]);
@@ -108,7 +108,7 @@ impl World {
         Ok(())
     }
 
-    /// Tells the model that a process has voided the failures of a name, or of all names.
+    /// Tells the model that a process has invalidated the failures of a name, or of all names.
     pub(super) fn invalidate(&mut self, slot: usize, name: Option<usize>, what: &'static str) -> FactId {
         let known = BTreeMap::from([(self.run_of(slot).unwrap_or_default(), self.now)]);
         let (at, tick) = (self.now, self.tick(slot));

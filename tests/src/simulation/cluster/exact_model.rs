@@ -22,7 +22,7 @@ pub(super) struct Attempt {
     pair: Pair,
     started: Tick,
     shared: bool,
-    /// Whether a purge has outdated it while it was in flight, so that no bind may wait for its answer.
+    /// Whether a purge outdated this attempt while it was in flight, so that no bind may wait for its answer.
     closed: bool,
 }
 
@@ -43,16 +43,16 @@ struct RecordedFailure {
 #[derive(Clone, Debug, Default)]
 struct Name {
     last_good: Option<u32>,
-    /// When the last good password stopped being valid.
+    /// When the last known-good password stopped being valid.
     good_ended: Option<Tick>,
-    /// Attempts that began up to here are outdated.
+    /// Attempts that began at or before this time are outdated.
     purged: Option<Tick>,
-    /// When the last good password failed, and which it was. Attempts with any other password that began up to then are
-    /// outdated.
+    /// When the last known-good password failed, and which password that was. Attempts with any other password that
+    /// began up to then are outdated.
     others_purged: Option<(Tick, u32)>,
-    /// The last two passwords that were right, and when; the later one first.
+    /// The last two passwords that succeeded, with their times, most recent first.
     right: Vec<(u32, Tick)>,
-    /// When the pod saw the last change of its password pass through.
+    /// When the pod last forwarded a successful password change for this name.
     changed_through: Option<Moment>,
 }
 
@@ -63,14 +63,14 @@ impl Name {
     }
 }
 
-/// Whether the directory's refusals can be trusted. They cannot while it refuses the last good passwords of at least
-/// three names, and of at least half of the names that it has recently answered.
+/// Whether the directory's rejections can be trusted. The directory is suspect while it rejects the last known-good
+/// passwords of at least three names, and of at least half of the names that it has recently answered.
 #[derive(Debug, Default)]
 struct Trust {
-    /// The latest answer for each name: its time, and whether it refused the last good password.
+    /// The latest answer for each name: its time, and whether it rejected the last known-good password.
     heard: BTreeMap<usize, (Tick, bool)>,
     distrusted: bool,
-    /// When the distrust first began, or when the last extra try was granted.
+    /// When the directory first became suspect, or when the last extra attempt was granted.
     last_try: Option<Tick>,
 }
 
@@ -96,9 +96,9 @@ impl Trust {
 /// The side effects that the store must report when an attempt ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct SideEffects {
-    /// The name's other failures were purged, because the last good password failed.
+    /// The name's other failures were purged, because the last known-good password failed.
     pub(super) others_purged: bool,
-    /// The directory has become distrusted, or trusted again.
+    /// The directory has become suspect, or trusted again.
     pub(super) trust_turned: bool,
 }
 
@@ -106,15 +106,15 @@ pub(super) struct ExactModel {
     ttls: Ttls,
     /// How far ahead of the clock a purge reaches.
     max_clock_skew: Duration,
-    /// None where each name has a directory of its own.
+    /// `None` if each name has its own directory server.
     trust: Option<Trust>,
     records: HashMap<Pair, RecordedFailure>,
     names: Vec<Name>,
     in_flight: BTreeMap<u64, Attempt>,
-    /// How often the directory refused, for each pair.
+    /// How often the directory rejected each pair of name and password.
     refused: HashMap<Pair, u64>,
-    /// The names, and (the next field) the pairs, for which something other than an expired TTL may have let an attempt
-    /// through. `totals` skips them.
+    /// The names (and, in the next field, the pairs) for which something other than an expired TTL may have let an
+    /// attempt through. `totals` skips them.
     disturbed_names: Vec<bool>,
     disturbed: HashMap<Pair, ()>,
 }
@@ -135,13 +135,14 @@ impl ExactModel {
         }
     }
 
-    /// Whether this pair is to be refused without asking.
+    /// Whether this pair must be rejected from the cache, without asking the directory.
     fn refuses(&self, pair: Pair, now: Tick) -> bool {
         self.records.get(&pair).is_some_and(|recorded| recorded.refuse_until > now)
     }
 
-    /// I1: an extra try needs a distrust before it, and a pause after the last one. Only the password that was right last
-    /// gets it, after its second try, and only if no attempt has come before its time yet.
+    /// I1: an extra attempt requires that the directory was suspect earlier, and a pause since the last extra attempt.
+    /// Only the password that succeeded last gets one, after its second attempt, and only if it has not been retried
+    /// early yet.
     pub(super) fn extra_try(&mut self, pair: Pair, now: Tick) -> Result<(), String> {
         let last_try = self.trust.as_mut().and_then(|trust| trust.last_try.replace(now));
         let is_due = last_try.is_some_and(|last| now.since(last) >= self.ttls.first_ttl);
@@ -182,7 +183,7 @@ impl ExactModel {
         self.joinable(pair).map(drop).ok_or_else(|| format!("{pair:?} waits for nothing"))
     }
 
-    /// The attempt whose verdict an identical one may wait for.
+    /// Returns the in-flight attempt whose result an identical bind may wait for.
     fn joinable(&self, pair: Pair) -> Option<Attempt> {
         self.in_flight.values().find(|attempt| attempt.shared && attempt.pair == pair && !attempt.closed).copied()
     }
@@ -202,7 +203,7 @@ impl ExactModel {
         }
     }
 
-    /// I3: 49 only for what the directory refused.
+    /// I3: a client gets result code 49 only for a password that the directory rejected.
     pub(super) fn told_wrong(&self, pair: Pair) -> Result<(), String> {
         if self.refused.contains_key(&pair) {
             return Ok(());
@@ -242,7 +243,8 @@ impl ExactModel {
         }
     }
 
-    /// An attempt is over, with an answer of this class or without one, and the store has reported these side effects.
+    /// Records the end of an attempt, with the class of its answer (if any) and the side effects that the store
+    /// reported.
     pub(super) fn ended(
         &mut self,
         id: u64,
@@ -259,8 +261,9 @@ impl ExactModel {
         if reported == expected { Ok(()) } else { Err(format!("attempt {id}: {reported:?} instead of {expected:?}")) }
     }
 
-    /// Of two passwords that have succeeded in the same millisecond, either may count as the last good one. Members must
-    /// agree on that without knowing which came first, so the store goes by their hashes, which this model does not have.
+    /// Of two passwords that have succeeded in the same millisecond, either may count as the last known-good one.
+    /// Members must agree on that without knowing which came first, so the store goes by their hashes, which this model
+    /// does not have.
     pub(super) fn break_tie(&mut self, pair: Pair, is_last_good_in_store: impl FnOnce() -> bool) {
         let name = &mut self.names[pair.0];
         let [(latest, at), (other, other_at)] = name.right[..] else { return };
@@ -331,18 +334,18 @@ impl ExactModel {
         SideEffects { others_purged, trust_turned }
     }
 
-    /// Handles the failure of the last good password. Returns whether that purged the name's other failures.
+    /// Handles the failure of the last known-good password. Returns whether that purged the name's other failures.
     fn last_good_failed(&mut self, pair: Pair, started: Tick, now: Tick) -> bool {
         let name = &mut self.names[pair.0];
         name.last_good = None;
-        // It counts as good until just before this attempt began.
+        // The password counts as known-good until just before this attempt began.
         name.good_ended = name.good_ended.max(Some(Tick(started.0 - 1)));
         if name.others_purged.is_some_and(|(at, _)| now < at.after(self.ttls.ttl)) {
             return false;
         }
         let earlier = name.others_purged.replace((started, password(pair)));
         if let Some((at, _)) = earlier.filter(|&(_, except)| except != password(pair)) {
-            // The store remembers only one spared password, so the earlier purge now covers all passwords.
+            // The store can exempt only one password from a purge, so the earlier purge now covers all passwords.
             self.purge_until(pair.0, at);
         }
         self.disturbed_names[pair.0] = true;
@@ -394,7 +397,7 @@ impl ExactModel {
         known.good_ended = known.purged;
     }
 
-    /// A flush: the failures are forgotten, but the last good password is not.
+    /// Records a flush, which clears the failures but keeps the last known-good password.
     pub(super) fn flushed(&mut self, name: usize, now: Tick) {
         self.purge_until(name, now.after(self.max_clock_skew));
         self.close_outdated(name);
@@ -415,7 +418,8 @@ impl ExactModel {
             }
             // With several servers, the first failure gets a short TTL, because a replica may lack a new password.
             room += u64::from(self.ttls.servers == Servers::Several);
-            // A device that stays away for long is forgotten, and its TTL starts to grow from the beginning.
+            // The failure of a device that stays away for long expires, and its TTL starts again from the initial
+            // value.
             let forgotten = duration.as_millis() / (self.ttls.ttl + self.ttls.max_ttl).as_millis().max(1);
             if u128::from(count) > u128::from(room) * (1 + forgotten) {
                 return Err(format!("I1: {pair:?} reached the directory {count} times, there is room for {room}"));

@@ -1,4 +1,4 @@
-//! The inputs of a process, and their dispatch to its parts.
+//! The inputs of a simulated process, and their dispatch to its components.
 
 use bindproxy_core::cluster::event::{Direction, LinkId, NodeEvent};
 use bindproxy_core::cluster::message::{AskId, Hello, Message};
@@ -15,7 +15,7 @@ use super::world::World;
 pub(super) enum Input {
     /// Half a second has passed.
     Beat,
-    /// Something for the node's thread.
+    /// An event for the node's thread.
     Node(NodeEvent),
     /// The node's thread has no more input, and sends what it has batched.
     Flush,
@@ -40,16 +40,16 @@ pub(super) enum Input {
         session: u64,
         pair: Pair,
     },
-    /// The directory's answer, or the end of waiting for it.
+    /// The directory's answer, or a timeout while waiting for it.
     Answer {
         attempt: u64,
         check: Option<Check>,
     },
-    /// The owner has not answered in time.
+    /// The coordinator has not answered in time.
     Deadline {
         ask: AskId,
     },
-    /// The pause after an owner that could not answer is over.
+    /// The retry delay after a coordinator could not answer has elapsed.
     AskAgain {
         ask: AskId,
     },
@@ -61,7 +61,7 @@ pub(super) enum Input {
     Gone {
         session: u64,
     },
-    /// A password change passed through.
+    /// The process has forwarded a password change.
     Changed {
         name: usize,
     },
@@ -82,7 +82,7 @@ pub(super) enum Input {
         interval: Micros,
     },
     Leave,
-    /// The time for leaving the cluster gracefully is over.
+    /// The deadline for leaving the cluster gracefully has passed.
     Overdue,
 }
 

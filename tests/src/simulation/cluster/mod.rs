@@ -1,4 +1,4 @@
-//! Checks the promises of a cluster of up to six nodes in a faulty network, on one thread and from one seed.
+//! Checks the guarantees of a cluster of up to six nodes in a faulty network, on one thread and from one seed.
 //!
 //! Every node is the real [`bindproxy_core::cluster::node::Node`] with a real negative cache, and every bind runs the
 //! real [`bindproxy_core::decision::flow::Flow`] (`session`). The rest is simulated, in virtual microseconds:
@@ -13,7 +13,7 @@
 //! * I2: No bind is refused after the TTL of its failure. Nor is it refused because of an attempt from before a
 //!   password change, flush or success that the node must know of.
 //! * I3: Nothing is refused that the directory did not refuse.
-//! * Nobody waits for ever, and no lease is lost. After all faults have ended, all nodes have the same cache, and list
+//! * No bind waits forever, and no lease is lost. After all faults have ended, all nodes have the same cache, and list
 //!   exactly the living members.
 //!
 //! A node *must* know a fact once it has been connected to a node that knew it, without a fault, for the longest time
@@ -22,8 +22,8 @@
 //!
 //! [`run_with_state_files`] adds restarts of one member and of all, from files of different ages, on hosts whose clocks
 //! are wrong and are set forwards and backwards. A restarted member must know the purges that it knew when it wrote its
-//! file, and the failures and successes too unless clocks disagree. There, a purge also voids by true time, whatever the
-//! stamps say.
+//! file, and the failures and successes too unless clocks disagree. In these runs, a purge also invalidates failures
+//! that are earlier in real time, whatever their timestamps say.
 //!
 //! [`run_single_pod`] runs the same world with one pod and no cluster, for hours instead of a minute. There, and in a
 //! cluster of one member, `exact_model` also checks that the store gives exactly the answers that its rules call for.
@@ -57,21 +57,21 @@ enum Deployment {
 pub enum Fault {
     /// A member restarts the TTL of every failure that it receives.
     LivesStartAnew,
-    /// Facts that void failures are never gossiped.
+    /// Facts that invalidate failures are never gossiped.
     InvalidationsAreLost,
-    /// Sessions never ask the owner for a lease.
+    /// Sessions never ask the coordinator for a lease.
     NobodyAsks,
-    /// Owners never get the outcome of an attempt.
+    /// Coordinators never get the outcome of an attempt.
     ConclusionsAreLost,
     /// Gossip is dropped unnoticed, and there is no anti-entropy.
     FactsAreLost,
-    /// The end of a connection is noticed by nobody.
+    /// No process notices that a connection has ended.
     EndsAreUnnoticed,
     /// A lease is dropped instead of given back, now and then.
     LeasesAreForgotten,
     /// Sessions that waited for a member which has died all go to the directory, without a new lease.
     SurvivorsGoAlone,
-    /// The store's answer is given to another password, now and then.
+    /// The store occasionally rejects a password because of another password's cached failure.
     StrangersAreRefused,
     /// The store is given `ttl` as its `max_ttl`.
     TtlsDoNotGrow,
@@ -85,25 +85,26 @@ pub enum Fault {
     VersionsAreMixed,
     /// An attempt without an answer is reported as refused.
     SilenceIsARefusal,
-    /// The answers for each name seem to come from a different server, so that no server is seen to refuse everybody.
+    /// The answers for each name seem to come from a different server, so that no server is seen to reject all users.
     OutagesAreNotNoticed,
     /// A member starts without the facts of its state file.
     FilesAreIgnored,
-    /// A member merges its state file as it is, although it then takes the time of the others.
+    /// A member merges its state file without adjusting the timestamps, although it then adopts the other members'
+    /// time.
     FilesKeepTheirStamps,
 }
 
-/// Runs one seed of a cluster, with a fault built in or without.
+/// Runs one seed of a cluster, optionally with an injected fault.
 pub fn run(seed: u64, fault: Option<Fault>) -> Result<Report, Violation> {
     run_as(Deployment::Cluster, seed, fault)
 }
 
-/// Runs one seed of a cluster whose members restart from their state files, with a fault built in or without.
+/// Runs one seed of a cluster whose members restart from their state files, optionally with an injected fault.
 pub fn run_with_state_files(seed: u64, fault: Option<Fault>) -> Result<Report, Violation> {
     run_as(Deployment::ClusterWithStateFiles, seed, fault)
 }
 
-/// Runs one seed of a pod without a cluster, with a fault built in or without.
+/// Runs one seed of a pod without a cluster, optionally with an injected fault.
 pub fn run_single_pod(seed: u64, fault: Option<Fault>) -> Result<Report, Violation> {
     run_as(Deployment::SinglePod, seed, fault)
 }

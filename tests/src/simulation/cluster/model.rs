@@ -1,6 +1,6 @@
-//! The oracle of the cluster: a second, much simpler implementation of who must know which failure, what voids a
-//! failure, and what the directory was asked and answered. It sees attempts, verdicts and purges as sessions and
-//! administrators do, and never a message between nodes.
+//! The oracle of the cluster: a second, much simpler implementation of which node must know which failure, what
+//! invalidates a failure, and what the directory was asked and answered. It sees attempts, verdicts and purges as
+//! sessions and administrators do, and never a message between nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,18 +24,18 @@ pub(super) type Run = u32;
 pub(super) struct Attempt {
     pub(super) pair: Pair,
     pub(super) run: Run,
-    /// When the owner was asked, or would have been.
+    /// When the coordinator was asked for a lease, or would have been.
     pub(super) asked: Micros,
-    /// When it began, in virtual time and as its node's cache stamped it.
+    /// When the attempt began, in virtual time and by the clock of its node's cache.
     pub(super) began: Micros,
     pub(super) tick: Tick,
-    /// Whether identical ones must wait for it.
+    /// Whether identical binds must wait for this attempt.
     pub(super) shared: bool,
     /// Whether another member granted its lease.
     pub(super) granted: bool,
     /// When its node got the outcome.
     pub(super) ended: Option<Micros>,
-    /// What the directory said, and the code that it was said with.
+    /// The directory's verdict, and its result code.
     pub(super) check: Option<Check>,
     pub(super) code: u32,
     /// The failure that its node recorded, if any.
@@ -48,35 +48,35 @@ pub(super) struct Attempt {
 #[derive(Clone, Debug)]
 pub(super) struct RecordedFailure {
     pub(super) life: Duration,
-    /// By how much it may outlast its life, because the cluster's clock has fallen behind.
+    /// How long the failure may outlast its TTL, because the cluster's clock has fallen behind.
     overrun: Micros,
-    /// The runs that must know of it, and since when.
+    /// The process runs that must know of this invalidation, and since when.
     pub(super) known: BTreeMap<Run, Micros>,
 }
 
 /// What a node did when an attempt was over.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Noticed {
-    /// It recorded a failure, with this TTL and level.
+    /// The node recorded a failure, with this TTL and level.
     pub(super) learned: Option<(Duration, u8)>,
-    /// It recorded no failure, because the answer was outdated when it arrived.
+    /// The node recorded no failure, because the answer was outdated when it arrived.
     pub(super) late: bool,
-    /// It recorded a success that has to be gossiped.
+    /// The node recorded a success that has to be gossiped.
     pub(super) told: bool,
 }
 
-/// A purge or a success. It voids the failures of attempts that began no later than it.
+/// A purge or a success. It invalidates the failures of attempts that began no later than it.
 #[derive(Clone, Debug)]
 pub(super) struct Invalidation {
-    /// The name whose failures it voids. `None`: all names.
+    /// The name whose failures it invalidates. `None`: all names.
     pub(super) name: Option<usize>,
-    /// Voids only the failures of this password, which has succeeded.
+    /// Invalidates only the failures of this password, which has succeeded.
     pub(super) only: Option<u32>,
-    /// Spares the failures of this password: it was the last good one, and its failure caused the purge.
+    /// Spares the failures of this password: it was the last known-good one, and its failure caused the purge.
     pub(super) except: Option<u32>,
     pub(super) at: Micros,
     pub(super) tick: Tick,
-    /// The runs that must know of it, and since when.
+    /// The process runs that must know of this invalidation, and since when.
     pub(super) known: BTreeMap<Run, Micros>,
     pub(super) what: &'static str,
 }
@@ -88,29 +88,29 @@ impl Invalidation {
             && self.except != Some(password(pair))
     }
 
-    /// Whether this is certain to void the failure of that attempt.
+    /// Whether this is certain to invalidate the failure of that attempt.
     fn forgives(&self, attempt: &Attempt, Tolerance { max_clock_skew, unordered, .. }: Tolerance) -> bool {
-        // An attempt that waited for its owner is stamped with the time when it began to wait.
+        // An attempt that waited for its coordinator is stamped with the time when it began to wait.
         let purges = self.only.is_none() && self.except.is_none();
         let until = if purges { self.tick.0 + max_clock_skew / MILLISECOND } else { self.tick.0 };
-        // A restored stamp may be of another clock, and lie in the future of this one.
+        // A restored timestamp may come from another clock, and be in the future by this node's clock.
         let is_clearly_later = purges && unordered.is_some_and(|unordered| attempt.began + unordered < self.at);
-        // In the same microsecond either may have been first.
+        // Within the same microsecond, either the attempt or the invalidation may have been first.
         self.concerns(attempt.pair) && (attempt.tick.0 <= until || is_clearly_later) && attempt.began < self.at
     }
 }
 
-/// Something that the runs gossip.
+/// Identifies a fact that processes gossip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FactId {
     RecordedFailure(u64),
     Invalidation(u64),
 }
 
-/// What one run must have got from another after a fault.
+/// Which facts one process must have received from another after a fault.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Shared {
-    /// Anti-entropy has run between them.
+    /// Anti-entropy has run between the two processes.
     AllThatItKnew,
     /// There was only gossip, and a member gossips only what it has learned first-hand.
     WhatItLearnedFirst,
@@ -123,9 +123,9 @@ pub(super) struct Tolerance {
     pub(super) apart: Micros,
     /// How far ahead of its own clock a purge reaches.
     pub(super) max_clock_skew: Micros,
-    /// Whether no queue ever overflows, so that an owner learns the failure of every attempt that it granted.
+    /// Whether no queue ever overflows, so that a coordinator learns the failure of every attempt that it granted.
     pub(super) nothing_is_dropped: bool,
-    /// With state files: a purge that comes this long after an attempt voids it, whatever their stamps say.
+    /// With state files: a purge that comes this long after an attempt invalidates it, whatever their timestamps say.
     pub(super) unordered: Option<Micros>,
 }
 
@@ -140,13 +140,13 @@ pub(super) struct Model {
     next_invalidation: u64,
     /// When a clock last jumped, because nodes with unsynchronised clocks met.
     jumped: Micros,
-    /// The passwords that succeeded, for each name, the latest last.
+    /// The passwords that succeeded for each name, oldest first.
     successes: BTreeMap<usize, Vec<u32>>,
     /// The times at which a process died and all the others noticed at once.
     losses: Vec<Micros>,
     /// How far restarts may have moved the end of a TTL, in either direction.
     moved: Micros,
-    /// The time that no clock has counted, because one was set back while its process was down.
+    /// The time that no clock has counted, because a clock was set back while its process was down.
     uncounted: Micros,
 }
 
@@ -177,7 +177,7 @@ impl Model {
     }
 
     /// I1: checks that an attempt may begin. For another run, `together` returns since when both have been in a group
-    /// in which all members see each other, so that they ask the same owner for leases.
+    /// in which all members see each other, so that they ask the same coordinator for leases.
     pub(super) fn begins(
         &mut self,
         id: u64,
@@ -232,24 +232,25 @@ impl Model {
         self.losses.push(now);
     }
 
-    /// Whether the owner that granted one of two attempts may have died between them. The next owner then grants the
-    /// other attempt, because it knows nothing of the first until its outcome is gossiped.
+    /// Whether the coordinator that granted one of two attempts may have died between them. The next coordinator then
+    /// grants the other attempt, because it knows nothing of the first until its outcome is gossiped.
     fn is_orphaned(&self, first: &Attempt, second: &Attempt) -> bool {
         let apart = self.tolerance.apart;
         let is_unheard = first.ended.is_none_or(|ended| ended + 2 * apart >= second.began);
-        // The dead owner's last grant may still have been in transit, so that attempt can begin a little after the
-        // death.
+        // The dead coordinator's last grant may still have been in transit, so that attempt can begin a little after
+        // the death.
         let before = |attempt: &Attempt, lost| attempt.began <= if attempt.granted { lost + apart } else { lost };
         let mut losses = self.losses.iter().filter(|&&lost| lost <= second.began);
         is_unheard && losses.any(|&lost| before(first, lost) || before(second, lost))
     }
 
     /// Whether a later failure has replaced this one and has already expired. That can happen because the failure of
-    /// the last good password gets a short TTL.
+    /// the last known-good password gets a short TTL.
     fn is_superseded(&self, attempt: &Attempt, now: Micros) -> bool {
-        // The tick of a restored failure may be of another clock.
+        // The tick of a restored failure may come from another clock.
         let has_state_files = self.tolerance.unordered.is_some();
-        // A restore can move a stamp back by a network delay. Of two members' attempts within that time, either is the later.
+        // A restore can move a timestamp back by a network delay. If two members make attempts within that time, either
+        // attempt may count as the later one.
         let may_be_later =
             |other: &Attempt| other.began + if other.run == attempt.run { 0 } else { self.moved } > attempt.began;
         let is_later = |other: &&Attempt| other.tick >= attempt.tick || (has_state_files && may_be_later(other));
@@ -268,7 +269,7 @@ impl Model {
         right.any(|other| other.ended.is_none_or(|ended| ended + moment > attempt.asked))
     }
 
-    /// Whether any purge or success may have voided the attempt's failure, allowing for clock skew and delays.
+    /// Whether any purge or success may have invalidated the attempt's failure, allowing for clock skew and delays.
     fn may_be_forgiven(&self, attempt: &Attempt) -> bool {
         let reach = self.tolerance.max_clock_skew + self.tolerance.apart;
         self.invalidations.values().rev().filter(|invalidation| invalidation.concerns(attempt.pair)).any(
@@ -307,8 +308,8 @@ impl Model {
         match class {
             None | Some(VerdictClass::NotAboutPassword | VerdictClass::PasswordWasRight) => Ok(None),
             Some(VerdictClass::Success) if !told => {
-                // The success is not gossiped: the password was already the last good one, or a change overtook it. So
-                // no node has to know of it, but its own node may have dropped a failure because of it.
+                // The success is not gossiped: the password was already the last known-good one, or a change overtook
+                // it. So no node has to know of it, but its own node may have dropped a failure because of it.
                 let (name, only) = (Some(pair.0), Some(password(pair)));
                 let known = BTreeMap::new();
                 self.invalidate(Invalidation { name, only, except: None, at: now, tick, known, what: "a success" });
@@ -329,8 +330,8 @@ impl Model {
                         .values()
                         .filter(|invalidation| is_of_it(invalidation))
                         .max_by_key(|invalidation| invalidation.tick);
-                    // The node replaces it by a purge at the same time, which may void all earlier failures of the
-                    // name.
+                    // The node replaces the older success with a purge that has the same timestamp, which may
+                    // invalidate all earlier failures of the name.
                     let purge = last.map(|last| Invalidation { only: None, known: BTreeMap::new(), ..last.clone() });
                     self.invalidations.retain(|_, invalidation| !is_of_it(invalidation));
                     purge.map(|purge| self.invalidate(purge));
@@ -362,7 +363,7 @@ impl Model {
         }
     }
 
-    /// Checks that a failure which was not recorded had been voided, or was already known.
+    /// Checks that a failure which was not recorded had been invalidated, or was already known.
     fn must_not_be_recorded(&self, attempt: &Attempt, late: bool) -> Result<(), String> {
         // If the failure of a later attempt has already arrived, that one counts instead.
         let mut others = self.of(attempt.pair).filter(|other| other.recorded.is_some());
@@ -420,14 +421,15 @@ impl Model {
         }
     }
 
-    /// Returns a purge or success that voids the attempt's failure, and that the run had to know by the time `before`.
+    /// Returns a purge or success that invalidates the attempt's failure, and that the run had to know by the time
+    /// `before`.
     fn forgiven_at(&self, run: Run, attempt: &Attempt, before: Micros) -> Option<&Invalidation> {
         let knows = |invalidation: &&Invalidation| invalidation.known.get(&run).is_some_and(|&since| since <= before);
         self.invalidations.values().filter(|invalidation| invalidation.forgives(attempt, self.tolerance)).find(knows)
     }
 
-    /// I2 and I3 for a bind that has waited for an identical one since `parked`. The owner may have got the outcome up
-    /// to `held` late, if a connection stalled or a process hung.
+    /// I2 and I3 for a bind that has waited for an identical one since `parked`. The coordinator may have received the
+    /// outcome up to `held` late, if a connection stalled or a process hung.
     pub(super) fn told_as_waiter(
         &self,
         run: Run,
@@ -443,7 +445,7 @@ impl Model {
         let supported = self.of(pair).rev().any(|attempt| {
             let in_time = attempt.ended.is_some_and(|ended| ended + held + 2 * self.tolerance.apart >= parked);
             let said = attempt.check.is_some_and(|check| check != Check::Right) && attempt.code == code;
-            // A success of the same password is no objection. The waiter may have come after that success and before
+            // A success of the same password is not a violation. The waiter may have come after that success and before
             // the refusal arrived, and the later answer counts.
             let before = parked.saturating_sub(1);
             in_time
@@ -506,8 +508,9 @@ impl Model {
         }
     }
 
-    /// Notes that a run has restored the file that an `earlier` one has `written`. It must know the purges in it. If the
-    /// clocks allow an exact restore, it must know all the rest too, with times that are `off` by that much at most.
+    /// Notes that a run has restored the file that an `earlier` run has `written`. The run must know the purges in the
+    /// file. If the clocks allow an exact restore, it must know all other facts too, with times that are wrong by at
+    /// most `off`.
     pub(super) fn restores(
         &mut self,
         run: Run,
@@ -527,13 +530,13 @@ impl Model {
         }
     }
 
-    /// Notes that any failure so far may have been voided, although no run must know of that.
+    /// Notes that any failure so far may have been invalidated, although no run must know of that.
     pub(super) fn may_have_purged_all(&mut self, at: Micros, tick: Tick) {
         let (known, what) = (BTreeMap::new(), "a restored purge");
         self.invalidate(Invalidation { name: None, only: None, except: None, at, tick, known, what });
     }
 
-    /// Notes that a process takes its downtime for shorter than it was, so that its failures seem younger.
+    /// Notes that a process underestimates its downtime, so that its failures seem younger.
     pub(super) fn clock_was_set_back(&mut self, by: Micros) {
         self.uncounted += by;
         self.tolerance.unordered = self.tolerance.unordered.map(|unordered| unordered + by);
@@ -553,7 +556,7 @@ impl Model {
         }
     }
 
-    /// Whether the last failure that was recorded was another run's.
+    /// Whether the last recorded failure of this pair was recorded by another process run.
     pub(super) fn was_learned_elsewhere(&self, run: Run, pair: Pair) -> bool {
         self.of(pair).rev().find(|attempt| attempt.recorded.is_some()).is_some_and(|attempt| attempt.run != run)
     }

@@ -16,9 +16,9 @@ pub(super) struct End {
 
 #[derive(Debug)]
 pub(super) struct Link {
-    /// Who dialled, and who accepted.
+    /// The end that dialed, and the end that accepted.
     pub(super) ends: [End; 2],
-    /// Whether that end has it open.
+    /// Whether each end has the connection open.
     pub(super) open: [bool; 2],
     /// The arrival time of what each end sent last. Nothing that it sends later may arrive earlier.
     pub(super) last: [Micros; 2],
@@ -26,7 +26,7 @@ pub(super) struct Link {
     stalled: [Vec<Parcel>; 2],
     /// Whether facts were dropped at that end's queue since it was empty last.
     pub(super) overflowed: [bool; 2],
-    /// How many ends know that it is up.
+    /// How many ends know that the connection is up.
     pub(super) up: u8,
     /// Nothing arrives any more.
     pub(super) broken: bool,
@@ -43,7 +43,7 @@ pub(super) enum Parcel {
 pub(super) struct Network {
     next: u64,
     pub(super) links: BTreeMap<LinkId, Link>,
-    /// How many troubles stop bytes from the first slot to the second.
+    /// The number of active faults that block traffic from the first slot to the second.
     blocked: [[u32; SLOTS]; SLOTS],
 }
 
@@ -60,7 +60,7 @@ impl Network {
         self.blocked[from][to] += 1;
     }
 
-    /// Returns what was held up, if bytes flow again.
+    /// Removes one block. If traffic flows again, returns the parcels that were stalled.
     pub(super) fn unblock(&mut self, from: usize, to: usize) -> Vec<(LinkId, usize, Parcel)> {
         self.blocked[from][to] -= 1;
         if !self.flows(from, to) {
@@ -93,13 +93,13 @@ impl Network {
         id
     }
 
-    /// Which end of a connection a process is, if it has it open.
+    /// Returns which end of a connection a process is, if the process has the connection open.
     pub(super) fn end_of(&self, link: LinkId, run: u32) -> Option<usize> {
         let link = self.links.get(&link)?;
         (0..2).find(|&end| link.ends[end].run == run && link.open[end])
     }
 
-    /// Holds a parcel back, if bytes do not flow.
+    /// Queues a parcel if the connection is stalled.
     pub(super) fn stall(&mut self, id: LinkId, end: usize, parcel: Parcel) -> Option<Parcel> {
         let link = self.links.get_mut(&id)?;
         let (from, to) = (link.ends[end].slot, link.ends[1 - end].slot);
@@ -110,14 +110,14 @@ impl Network {
         None
     }
 
-    /// When what this end sends now arrives, given the time on the way.
+    /// Returns the arrival time of data that this end sends now, given the latency.
     pub(super) fn arrival(&mut self, id: LinkId, end: usize, now: Micros, takes: Micros) -> Micros {
         let Some(link) = self.links.get_mut(&id) else { return now + takes };
         link.last[end] = (now + takes).max(link.last[end] + 1);
         link.last[end]
     }
 
-    /// The connections of a run that it has open.
+    /// Returns the connections that a process run has open.
     pub(super) fn of_run(&self, run: u32) -> Vec<(LinkId, usize)> {
         let ends = |(&id, link): (&LinkId, &Link)| {
             (0..2).find(|&end| link.ends[end].run == run && link.open[end]).map(|end| (id, end))

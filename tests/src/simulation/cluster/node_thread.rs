@@ -65,13 +65,15 @@ impl World {
                 NodeEffect::SetClock(tick) => {
                     let raised = process.clock.tick(self.now).until(tick);
                     process.clock.set(self.now, tick);
-                    // Before it serves, it may have restored its file, or copied purges that a jump moves.
+                    // Before the node serves, it may have restored its state file, or copied purges whose times a clock
+                    // jump shifts.
                     let has_purges =
                         process.cache.stats().names > 0 || process.cache.shards().flushed_all() != EventTime::NEVER;
                     let has_early_facts = process.restart.has_restored || has_purges;
                     let has_facts = process.joined || (self.plan.save_interval.is_some() && has_early_facts);
                     if has_facts && raised > Duration::from_secs(5) {
-                        // Its cached failures are dropped, and no new bind waits for an attempt from before the jump.
+                        // The node's cached failures are dropped, and no new bind waits for an attempt from before the
+                        // jump.
                         self.note(|| format!("node {slot}: its clock was far behind"));
                         self.model.clocks_jumped(self.now);
                         self.disturb_all(slot);
@@ -79,7 +81,8 @@ impl World {
                         && self.plan.save_interval.is_some()
                         && raised > Duration::from_micros(self.one_time())
                     {
-                        // Only these runs have hosts that are a few seconds apart. The TTLs so far end earlier by as much.
+                        // Only runs with state files have host clocks that are a few seconds apart. Existing TTLs end
+                        // earlier by the size of the jump.
                         self.model.clocks_jumped(self.now);
                     }
                 }
@@ -101,8 +104,8 @@ impl World {
             MetricEvent::ClockJumped => self.report.jumped += 1,
             MetricEvent::Propagated { milliseconds } => {
                 // The two clocks can be apart by the time that a message takes. A message that was delayed by a hanging
-                // process or a stalled connection may be older still. So may an echo, whose failure is new again once the
-                // node has forgotten it.
+                // process or a stalled connection may be older still. So may a duplicated message, whose failure is new
+                // again once the node has forgotten it.
                 let echo = if self.plan.echoes { LATEST_ECHO } else { 0 };
                 let bound = (2 * self.plan.slowest() + echo) / MILLISECOND + 2;
                 let calm = self.now > self.views_changed + 20 * SECOND;

@@ -17,7 +17,7 @@ pub(super) type Micros = u64;
 pub(super) const MILLISECOND: Micros = 1_000;
 pub(super) const SECOND: Micros = 1_000_000;
 
-/// The most nodes at a time.
+/// The maximum number of nodes that run at the same time.
 pub(super) const SLOTS: usize = 6;
 
 /// `coordination` of the configuration.
@@ -28,7 +28,7 @@ pub(super) enum Coordination {
     Local,
 }
 
-/// How often things go wrong by themselves.
+/// The rates of random faults.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Faults {
     /// The directory loses requests and answers, is slow and sometimes busy; clients hang up.
@@ -62,7 +62,7 @@ pub(super) enum Trouble {
     Rotate { pause: Micros },
     /// Every process is replaced, one after the other.
     Roll { pause: Micros },
-    /// The wall clock of a slot is set, by so many microseconds.
+    /// The wall clock of a slot is shifted by the given number of microseconds.
     SetHostClock { slot: usize, by: i64 },
 }
 
@@ -85,7 +85,7 @@ pub(super) struct Client {
     pub(super) every: Micros,
     /// How many binds at once.
     pub(super) at_once: u32,
-    /// Whether those go to different nodes.
+    /// Whether the concurrent binds go to different nodes.
     pub(super) spread: bool,
 }
 
@@ -102,7 +102,7 @@ pub(super) struct Plan {
     pub(super) actions: Vec<(Micros, usize, Action)>,
     /// Slots that have a process from the start.
     pub(super) first: usize,
-    /// Whether these start one after the other (a StatefulSet) or at once.
+    /// Whether the initial processes start one after the other (as in a StatefulSet) or all at once.
     pub(super) staggered: bool,
     /// Whether every slot is listed for ever, as in a static list, or as long as it has a process.
     pub(super) static_list: bool,
@@ -113,7 +113,7 @@ pub(super) struct Plan {
     /// When the directory cannot be reached.
     pub(super) outage: Range<Micros>,
     pub(super) refuses_version_2: bool,
-    /// Whether each name has a server of its own, so that none is distrusted for refusing many names. During a rotation
+    /// Whether each name has a server of its own, so that none is suspect for rejecting many names. During a rotation
     /// the store counts a name under each of its keys, which the exact model does not follow.
     pub(super) has_server_per_name: bool,
     pub(super) coordination: Coordination,
@@ -125,7 +125,7 @@ pub(super) struct Plan {
     pub(super) drift: [i64; SLOTS],
     /// The time that an event takes from a session to the node's thread.
     pub(super) hop: Micros,
-    /// How long the node's thread gathers before it flushes.
+    /// How long the node's thread batches messages before it sends them.
     pub(super) batch: Micros,
     /// Whether messages are encoded and decoded on their way.
     pub(super) octets: bool,
@@ -211,7 +211,7 @@ impl Plan {
             }
         }
         if plan.troubles.iter().any(|(_, trouble)| matches!(trouble, Trouble::Rotate { .. })) {
-            // A success from before a new key does not forgive what failed after it.
+            // A success from before a key rotation does not clear failures that were recorded after the rotation.
             plan.checker_away = 0..0;
         }
         for slot in first..slots {
@@ -287,14 +287,14 @@ impl Plan {
         latency + self.jitter + self.hop + self.batch + MILLISECOND
     }
 
-    /// Whether an owner's answer surely comes before the deadline.
+    /// Whether a coordinator's answer is certain to arrive before the deadline.
     pub(super) fn owners_answer_in_time(&self) -> bool {
         self.coordination == Coordination::Strict || 2 * self.slowest() < 90 * MILLISECOND
     }
 }
 
-/// Chooses a directory with one of these windows, whose locks last for `short_lock`, for long or for ever. Times are in
-/// seconds.
+/// Chooses a directory with one of these observation windows, whose lockouts last for `short_lock`, for a long time, or
+/// forever. Times are in seconds.
 pub(super) fn directory(windows: &[u64], short_lock: u64, random: &mut ChaCha8Rng) -> Settings {
     let window = Duration::from_secs(windows[random.random_range(0..windows.len())]);
     let kind = match random.random_range(0..4) {

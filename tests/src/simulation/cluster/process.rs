@@ -71,29 +71,29 @@ pub(super) struct Process {
     pub(super) started: Micros,
     pub(super) restart: Restart,
     pub(super) joined: bool,
-    /// The runs from which it has got a part of a snapshot.
+    /// The process runs from which this process has received part of a snapshot.
     pub(super) copied_from: Vec<u32>,
     pub(super) leaving: bool,
     pub(super) hung: bool,
-    /// What came while it hung.
+    /// The inputs that arrived while the process hung.
     pub(super) late: Vec<Input>,
     pub(super) flush_due: bool,
     /// When the last event arrives at the node's thread. Later ones must not overtake it.
     pub(super) thread: Micros,
-    /// By the number of the session.
+    /// The sessions that wait for an identical bind, by session number.
     pub(super) parked: BTreeMap<u64, Parked>,
     pub(super) asking: BTreeMap<AskId, Asking>,
-    /// By the number of the attempt.
+    /// The sessions that wait for the directory, by attempt number.
     pub(super) upstream: BTreeMap<u64, Session>,
     pub(super) dials: BTreeMap<usize, Dial>,
     pub(super) failed_dials: u32,
     /// When each connection last received something.
     pub(super) heard: BTreeMap<LinkId, Micros>,
-    /// Flushes that others are to acknowledge.
+    /// Flushes that other members have yet to acknowledge.
     pub(super) gathers: BTreeMap<u64, Vec<FactId>>,
 }
 
-/// Everything that makes a process.
+/// The parameters for starting a process.
 pub(super) struct Start {
     pub(super) slot: usize,
     pub(super) run: Run,
@@ -143,7 +143,7 @@ impl Process {
         }
     }
 
-    /// Whether clients may come.
+    /// Whether the process accepts clients.
     pub(super) fn serves(&self) -> bool {
         self.joined && !self.leaving
     }

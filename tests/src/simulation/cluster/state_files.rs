@@ -27,14 +27,14 @@ pub(super) struct File {
 /// What the checks must know about the start of a process.
 #[derive(Debug, Default)]
 pub(super) struct Restart {
-    /// The file that it has opened and not restored yet.
+    /// The state file that the process has opened but not restored yet.
     waiting: Option<File>,
     pub(super) has_restored: bool,
-    /// By how many milliseconds its clock should be ahead of virtual time until it joins.
+    /// By how many milliseconds the process's clock should be ahead of virtual time until it joins.
     offset: i64,
-    /// Whether its host's clock was set while it was down, or it has met a member with another time.
+    /// Whether the host's clock was set while the process was down, or the process has met a member with another time.
     is_in_doubt: bool,
-    /// Whether it or an earlier run has met another member. If not, it stands for a proxy without a cluster.
+    /// Whether this process or an earlier run has met another member. If not, it represents a proxy without a cluster.
     has_met_others: bool,
 }
 
@@ -54,7 +54,7 @@ impl Plan {
         let joins = self.troubles.iter().filter(|(_, trouble)| matches!(trouble, Trouble::Join { .. }));
         let slots = self.first + joins.count();
         let latest = self.duration;
-        // Time for the last ones to come back and serve.
+        // Leave time for the last members to restart and serve.
         self.duration += 25 * SECOND;
         let sets_clocks = random.random_bool(0.3);
         if !sets_clocks && slots > 1 && random.random_bool(0.25) {
@@ -75,7 +75,7 @@ impl Plan {
                     let most = [4 * SECOND, 50 * SECOND, HOUR][random.random_range(0..3)];
                     let by = random.random_range(0..most);
                     let by = if random.random_bool(0.5) { by.cast_signed() } else { -by.cast_signed() };
-                    // A member that leaves has written its file by then, as a rule.
+                    // A member that leaves gracefully has usually written its state file within this time.
                     let down = if crashes { 50 * MILLISECOND } else { 4 * SECOND };
                     self.troubles.push((at + down, Trouble::SetHostClock { slot, by }));
                 }
@@ -96,7 +96,7 @@ impl Plan {
         self.void_failures_around(at, random);
     }
 
-    /// Adds flushes and changes that some files lack.
+    /// Adds flushes and password changes that are missing from some state files.
     fn void_failures_around(&mut self, at: Micros, random: &mut ChaCha8Rng) {
         for _ in 0..random.random_range(0..3) {
             let action = [Action::Flush, Action::FlushAll, Action::Change { through: true }][random.random_range(0..3)];
@@ -111,7 +111,8 @@ impl World {
         Tick((WALL + self.now + self.plan.skew[slot]) / MILLISECOND)
     }
 
-    /// How far the times of members may be apart and still be one time: two messages, and the drift of a whole run.
+    /// How far members' clocks may differ and still count as synchronized: two message delays, plus the drift of a
+    /// whole run.
     pub(super) fn one_time(&self) -> Micros {
         2 * self.plan.slowest() + 30 * MILLISECOND
     }
@@ -133,7 +134,8 @@ impl World {
     pub(super) fn open_file(&mut self, slot: usize) -> Result<(), String> {
         let (now, host_time) = (self.now, self.host_time(slot));
         let is_set = |(_, trouble): &(Micros, Trouble)| matches!(trouble, Trouble::SetHostClock { .. });
-        // A single proxy has only its host's clock to go by, so it is left out where that may be set.
+        // A single proxy can rely only on its host's clock, so that case is not simulated in runs that change the
+        // clock.
         let has_met_others = self.plan.troubles.iter().any(is_set);
         let Some(process) = &mut self.processes[slot] else { return Ok(()) };
         process.restart = Restart { offset: offset(host_time, now), has_met_others, ..Restart::default() };
@@ -169,7 +171,7 @@ impl World {
         Ok(())
     }
 
-    /// Notes that a process has heard from another slot.
+    /// Notes that a process has received a message from another slot.
     pub(super) fn meets(&mut self, slot: usize, other: usize) {
         let theirs = self.processes[other].as_ref().map(|process| match process.node.phase() {
             MemberPhase::Joining => (process.restart.offset, process.restart.is_in_doubt),
@@ -192,21 +194,21 @@ impl World {
         let Some(file) = process.restart.waiting.take() else { return };
         process.restart.has_restored = true;
         let (run, started) = (process.run, process.started);
-        // A time that was held up on its way is wrong by that much.
+        // A timestamp that was delayed in transit is wrong by that delay.
         let has_stalled = self.plan.troubles.iter().any(|(at, trouble)| match trouble {
             Trouble::Partition { lasts, .. } | Trouble::Split { lasts, .. } | Trouble::Hang { lasts, .. } => {
                 *at <= now && at + lasts + SECOND >= started
             }
             _ => false,
         });
-        // The file of a single proxy fits any time.
+        // The state file of a single proxy can be restored under any cluster time.
         let is_exact = !has_stalled && (!process.restart.is_in_doubt || file.saved.by == Role::Single);
         self.note(|| format!("run {run} (node {slot}) restores {file:?}, exactly: {is_exact}"));
         self.report.restored += 1;
         self.report.restored_exactly += u64::from(is_exact);
         self.model.restores(run, file.run, file.written, is_exact, one_time, now);
         if !is_exact {
-            // Its purges may count as made now.
+            // The restored purges may count as if they were made now.
             self.model.may_have_purged_all(now, self.tick(slot));
         }
         (0..SLOTS).filter(|&other| other != slot).for_each(|other| self.disturb(slot, other));

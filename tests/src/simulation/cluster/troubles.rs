@@ -1,4 +1,4 @@
-//! Connections, and everything that happens to them and to processes.
+//! Connections, and the faults that affect connections and processes.
 
 use std::time::Duration;
 
@@ -64,7 +64,8 @@ impl World {
             }
             Trouble::SetHostClock { slot, by } => self.plan.skew[slot] = self.plan.skew[slot].saturating_add_signed(by),
             Trouble::Roll { pause } => {
-                // One after the other, each when its predecessor is there again, or late enough.
+                // Replace the processes one after the other, each once its predecessor is back or enough time has
+                // passed.
                 for slot in 0..SLOTS {
                     if self.processes[slot].is_some() {
                         let at = (pause + 6 * SECOND) * slot as Micros;
@@ -168,7 +169,7 @@ impl World {
             if !silent {
                 self.dispatch(link, end, Parcel::Close, 0);
             }
-            // Otherwise the other end does not know yet.
+            // If the other end still has the connection open, it has not noticed the exit yet.
             if self.network.links.get(&link).is_some_and(|link| link.open == [false; 2]) {
                 self.unlinked(link);
             }
@@ -176,12 +177,13 @@ impl World {
         self.listed[slot] = self.plan.static_list;
     }
 
-    /// A process crashes. If all others notice at once, its names pass to new owners without a moment in which two of
-    /// them may send the same bind to the directory.
+    /// A process crashes. If all others notice at once, its names pass to new coordinators without a moment in which
+    /// two of them may send the same bind to the directory.
     fn kill(&mut self, slot: usize, silent: bool) {
         let Some(run) = self.run_of(slot) else { return };
         let mut others = (0..SLOTS).filter(|&other| other != slot && self.processes[other].is_some());
-        // Under `Lease`, a bind skips one silent owner. If the next is silent too, each member tries the password.
+        // Under `Lease`, a bind skips one unresponsive coordinator. If the next is unresponsive too, each member tries
+        // the password.
         let is_second_silent =
             silent && self.plan.coordination == Coordination::Lease && self.ghosts().next().is_some();
         let is_seen = !is_second_silent && others.all(|other| self.in_touch(slot, other));
@@ -340,7 +342,7 @@ impl World {
         };
     }
 
-    /// One end or both have closed.
+    /// Handles a connection that one or both ends have closed.
     fn unlinked(&mut self, id: LinkId) {
         let Some(link) = self.network.links.get_mut(&id) else { return };
         let [from, to] = link.ends;
@@ -351,7 +353,7 @@ impl World {
             self.disturb(from.slot, to.slot);
         } else {
             self.views_changed = self.now;
-            // The end of a connection to a crashed process is no reason to compare with its successor.
+            // Losing the connection to a crashed process does not trigger anti-entropy with its successor.
             self.hold_up(from.slot, to.slot, self.now);
         }
         self.network.forget_closed(id);
@@ -458,7 +460,7 @@ impl World {
         self.after(wait, Event::Process { slot, run, input });
     }
 
-    /// Whether a fault that was built in loses a message.
+    /// Whether an injected fault drops this message.
     fn lost(&self, message: &Message) -> bool {
         match self.fault {
             Some(Fault::ConclusionsAreLost) => matches!(message, Message::Concluded { .. }),

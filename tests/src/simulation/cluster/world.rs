@@ -53,7 +53,7 @@ pub(super) enum Event {
         action: Action,
     },
     Trouble(Trouble),
-    /// Bytes flow again between these.
+    /// Traffic flows again between these pairs of slots.
     Heal(Vec<(usize, usize)>),
     Start {
         slot: usize,
@@ -76,7 +76,7 @@ pub(super) enum Event {
         other: End,
         since: Micros,
     },
-    /// No more troubles and clients.
+    /// The quiet time begins, without further faults or clients.
     Peace,
 }
 
@@ -101,7 +101,7 @@ impl PartialOrd for Due {
 }
 
 impl Ord for Due {
-    /// The earliest is the greatest, for the heap.
+    /// The order is reversed, so that the max-heap returns the earliest event first.
     fn cmp(&self, other: &Self) -> Ordering {
         (other.at, other.number).cmp(&(self.at, self.number))
     }
@@ -112,7 +112,7 @@ impl Ord for Due {
 const HISTORY: usize = 40;
 /// The wall-clock time at which a run starts: about a year after the epoch.
 pub(super) const WALL: Micros = 30_000_000 * SECOND;
-/// For this long after the last fault, members may disagree about who owns a name.
+/// For this long after the last fault, members may disagree about which member coordinates a name.
 const VIEWS_SETTLE: Micros = 3 * SECOND;
 /// The interval of anti-entropy. In each round a member picks one peer at random, so no number of rounds is certain to
 /// reach them all.
@@ -143,9 +143,9 @@ pub(super) struct World {
     pub(super) linked: [[bool; SLOTS]; SLOTS],
     /// When the gossip between two slots was last disturbed.
     disturbed: [[Micros; SLOTS]; SLOTS],
-    /// When a fault last triggered anti-entropy between them. A pause that breaks no link does not.
+    /// When a fault last triggered anti-entropy between two slots. A pause that breaks no link does not.
     will_compare: [[Option<Micros>; SLOTS]; SLOTS],
-    /// The connection on which each slot has begun its latest comparison.
+    /// The connection on which each slot has begun its latest anti-entropy comparison.
     pub(super) last_compared: [Option<LinkId>; SLOTS],
     /// The time of the last event after which members may disagree about the membership for a while.
     pub(super) views_changed: Micros,
@@ -373,7 +373,7 @@ impl World {
         self.queue.push(Due { at, number: self.numbers, event });
     }
 
-    /// Hands something to the present process of a slot.
+    /// Delivers an input to the current process of a slot after a delay.
     pub(super) fn later(&mut self, slot: usize, wait: Micros, input: Input) {
         if let Some(run) = self.run_of(slot) {
             self.after(wait, Event::Process { slot, run, input });
@@ -413,7 +413,7 @@ impl World {
         Moment { at: self.now, tick: self.tick(slot) }
     }
 
-    /// The directory's clock, which is right.
+    /// The directory's clock, which is always accurate.
     pub(super) fn directory_time(&self) -> Tick {
         Tick(3_600_000 + self.now / MILLISECOND)
     }
@@ -425,9 +425,9 @@ impl World {
         well(one) && well(other) && hears(one, other) && hears(other, one)
     }
 
-    /// Whether a process may be waiting for an answer that does not come. It runs one comparison at a time, so the repair
-    /// of another loss begins only when it has given that connection up. The manual allows an attempt at "a member of a
-    /// cluster that is late".
+    /// Whether a process may be waiting for an answer that does not come. It runs one anti-entropy comparison at a
+    /// time, so the repair of another loss begins only when it has given that connection up. The manual allows an
+    /// attempt at "a member of a cluster that is late".
     fn compares_with_silent_member(&self, End { slot, run }: End) -> bool {
         let far_end = |id| Some(self.network.links.get(&id)?.ends[1 - self.network.end_of(id, run)?]);
         self.last_compared[slot].and_then(far_end).is_some_and(|far| {
@@ -473,7 +473,8 @@ impl World {
         slots.iter().all(|&one| slots.iter().all(|&other| well(one, other)))
     }
 
-    /// Disturbs the links between a slot and all others. Members may also disagree about who owns a name.
+    /// Disturbs the links between a slot and all others. Members may also disagree about which member coordinates a
+    /// name.
     pub(super) fn disturb_all(&mut self, slot: usize) {
         self.regroup();
         (0..SLOTS).filter(|&other| other != slot).for_each(|other| self.disturb(slot, other));
@@ -488,7 +489,7 @@ impl World {
     /// Notes that a run has learned a fact, which its connected peers must know soon.
     pub(super) fn tell(&mut self, slot: usize, fact: FactId) {
         let Some(from) = self.end_of(slot) else { return };
-        // Two hops on the way, and all clocks within one.
+        // A fact takes two hops to arrive, and the clocks differ by at most one hop.
         let wait = 2 * self.plan.slowest();
         for other in (0..SLOTS).filter(|&other| other != slot) {
             if let Some(to) = self.end_of(other).filter(|_| self.in_touch(slot, other)) {
@@ -506,11 +507,12 @@ impl World {
         })
     }
 
-    /// Returns since when these two have been in a group in which all members see each other and get their leases from
-    /// the same owner. `None` if they are not.
+    /// Returns since when these two processes have been in a group in which all members see each other and get their
+    /// leases from the same coordinator. `None` if they are not.
     pub(super) fn together(&self, one: usize, other: Run) -> Option<Micros> {
-        // The names of a silent member move only when it is given up, and a bind may then have no time left to ask the next
-        // owner. The manual allows an attempt where "the name moves to another".
+        // The names of an unresponsive member move to another coordinator only when that member is given up, and a bind
+        // may then have no time left to ask the new one. The manual allows an attempt where "the name moves to
+        // another".
         let since = (self.regrouped + VIEWS_SETTLE).max(self.silence_noticed) + 10 * self.plan.slowest();
         let asks = self.plan.coordination != super::plan::Coordination::Local && self.plan.owners_answer_in_time();
         let haunted = self.ghosts().any(|run| !self.seen_ending.contains(&run));
@@ -520,7 +522,8 @@ impl World {
             (0..SLOTS).filter(|&to| to == slot || (self.processes[to].is_some() && linked(to))).collect()
         };
         let group = sees(one);
-        // During a key rotation, members may hash a name with different keys, and so pick different owners for it.
+        // During a key rotation, members may hash a name with different keys, and so pick different coordinators for
+        // it.
         let hashes =
             |slot: usize| self.processes[slot].as_ref().map(|process| process.cache.hasher().name_key(b"probe"));
         let by = hashes(one);
@@ -624,8 +627,9 @@ impl World {
         text
     }
 
-    /// Checks that all nodes refuse what one of them refuses. Failures that expire within a second are skipped, and
-    /// so is a node that grants an extra try: only those that have seen the directory refuse everybody do that.
+    /// Checks that all nodes reject whatever one of them rejects. Failures that expire within a second are skipped. So
+    /// is a node that grants an extra attempt, because only nodes that have seen the directory reject all users do
+    /// that.
     fn answer_the_same(&mut self, alive: &[usize]) -> Result<(), String> {
         let pairs: Vec<Pair> = self.model.pairs().collect();
         let now = alive.iter().map(|&slot| self.tick(slot)).max().unwrap_or_default();

@@ -1,10 +1,10 @@
-//! The promises about guessing, for one account. The simulation of accounts and the stories at real directories both
-//! judge by them.
+//! The guarantees about guessing, for one account. Both the account simulation and the story tests against real
+//! directories check them.
 //!
-//! 1. No more passwords are *checked* than the stated limit ([`Tally`]). A password is checked if it would have logged
-//!    in, had it been the right one.
-//! 2. A source is stopped only if the same failures would have locked the account directly ([`Twin`]).
-//! 3. Guesses from one address stop no other address, unless `extraGuesses` is very small ([`Twin`] too).
+//! 1. No more passwords are *checked* than the stated guess limit ([`Tally`]). A password is checked if it would have
+//!    logged in, had it been correct.
+//! 2. A source is blocked only if the same failures would have locked the account without the proxy ([`Twin`]).
+//! 3. Guesses from one address block no other address, unless `extraGuesses` is very small ([`Twin`] too).
 
 mod tally;
 mod twin;
@@ -14,21 +14,21 @@ use std::time::Duration;
 pub use self::tally::{Proof, Tally};
 pub use self::twin::Twin;
 
-/// A prevented lock lasts for this time at most.
+/// The maximum duration of a prevented lockout.
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// The numbers that the promises depend on.
+/// The parameters that the guarantees depend on.
 #[derive(Clone, Copy, Debug)]
 pub struct Terms {
     pub threshold: u32,
     pub window: Option<Duration>,
     pub lock: Option<Duration>,
-    /// `None`: without the soft lockout.
+    /// The reserve of soft lockout. `None`: soft lockout is disabled.
     pub reserve: Option<u32>,
     /// `None`: guessing is not limited.
     pub extra_guesses: Option<u32>,
     pub members: u32,
-    /// The servers that count failures each by itself.
+    /// The number of servers that count failures independently.
     pub counters: u32,
     /// By how much the members may be wrong about the end of a window or a lock.
     pub rounding: Duration,

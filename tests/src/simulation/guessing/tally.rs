@@ -1,4 +1,4 @@
-//! Counts the passwords that were checked, and compares that with the limit in every stretch of time.
+//! Counts the passwords that were checked, and compares the count with the guess limit in every time interval.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -9,17 +9,17 @@ use bindproxy_core::time::Tick;
 
 use super::Terms;
 
-/// A longer stretch is not looked at. It is several times the default limit.
+/// Intervals with more checks than this are not examined. It is several times the default guess limit.
 const MAX_CHECKS: usize = 400;
 
 /// What shows that a wrong password was checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Proof {
-    /// The directory has looked at it.
+    /// The directory has checked the password.
     Forwarded,
-    /// A member has said that it holds it back.
+    /// A member has reported that it throttled the password.
     HeldBack,
-    /// The guesser has gone on in the same way with the right password, and that has reached the directory.
+    /// The attacker then sent the correct password in the same way, and it reached the directory.
     RightOneFollowed,
 }
 
@@ -40,10 +40,10 @@ impl Times {
 #[derive(Debug)]
 pub struct Tally<Password> {
     terms: Terms,
-    /// The time for which the members cannot reach each other, so that each counts by itself.
+    /// The time for which the members cannot reach each other, so that each counts independently.
     parted: Range<Tick>,
     passwords: HashSet<Password>,
-    /// By the time at which they were sent.
+    /// The checked passwords, ordered by the time at which they were sent.
     checks: Vec<(Tick, Proof)>,
     cleared: Times,
     freed: Times,
@@ -74,13 +74,13 @@ impl<Password: Eq + Hash> Tally<Password> {
         self.freed.add(known);
     }
 
-    /// Notes a refusal that may have begun a lock, or a prevented one.
+    /// Notes a rejection that may have started a lockout or a prevented lockout.
     pub fn failed(&mut self, at: Tick) {
         self.failures.add(at);
     }
 
-    /// Returns true if a source that was stopped in this time may be free again at its end. The success of its last
-    /// password then says nothing about those before it.
+    /// Returns true if a source that was blocked during this interval may be unblocked by its end. The success of its
+    /// last password then proves nothing about the earlier ones.
     pub fn may_have_been_freed(&self, during: &Range<Tick>) -> bool {
         self.was_freed_since(during.start) || self.lock_ends(during) > 0
     }
@@ -93,7 +93,7 @@ impl<Password: Eq + Hash> Tally<Password> {
     /// Counts a password that was sent at `at`, and returns whether it is a new one.
     ///
     /// # Errors
-    /// Says by how much the limit is exceeded.
+    /// The error says by how much the guess limit is exceeded.
     pub fn checked(&mut self, password: Password, proof: Proof, at: Tick, now: Tick) -> Result<bool, String> {
         let is_unlimited = self.terms.reserve.is_some() && self.terms.extra_guesses.is_none();
         if is_unlimited || !self.passwords.insert(password) {
@@ -134,7 +134,7 @@ impl<Password: Eq + Hash> Tally<Password> {
         sides as usize * (runs * of_run as usize + locks * of_lock as usize)
     }
 
-    /// Returns the most locks that can have ended in this time.
+    /// Returns the maximum number of lockouts that can have ended in this interval.
     fn lock_ends(&self, during: &Range<Tick>) -> usize {
         let lock_time = self.terms.lock_time();
         let rounding = self.terms.rounding;

@@ -1,4 +1,5 @@
-//! The same wrong passwords at a directory without the proxy, which say who may be stopped.
+//! Models a "twin" directory that receives the same incorrect passwords without the proxy. It determines which sources
+//! may be blocked.
 //!
 //! The twin's counter starts over a window after the last failure, as at Active Directory. It goes on counting while the
 //! account is locked, and a login clears the counter but ends no lock.
@@ -10,13 +11,13 @@ use bindproxy_core::time::Tick;
 
 use super::Terms;
 
-/// Each event is a range: it has happened at the start or later, and all members know of it at the end.
+/// Each event is a time range: the event happened no earlier than the start, and all members know of it by the end.
 #[derive(Debug)]
 pub struct Twin<Source, Password> {
     terms: Terms,
     /// The latest failures in a row, up to the threshold.
     failures: VecDeque<Tick>,
-    /// By server.
+    /// The events that cleared the failure count, by server.
     cleared: Vec<Vec<Range<Tick>>>,
     flushes: Vec<Range<Tick>>,
     changes: Vec<Range<Tick>>,
@@ -51,8 +52,9 @@ impl<Source: Ord, Password: Clone + PartialEq> Twin<Source, Password> {
         self.lock_at_threshold(during);
     }
 
-    /// Notes that the right password is held back. It is no failure, but the manual lets the time of a prevented lock run
-    /// "from the password that exceeds the threshold, which may be Alice's own". Only her first try can be that one.
+    /// Notes that the correct password is throttled. That is not a failure, but the manual lets a prevented lockout run
+    /// "from the password that exceeds the threshold, which may be Alice's own". Only the user's first attempt can be
+    /// that password.
     pub fn held_back_right(&mut self, password: &Password, at: Tick) {
         if self.last_right_held_back.as_ref() != Some(password) {
             self.last_right_held_back = Some(password.clone());
@@ -75,9 +77,10 @@ impl<Source: Ord, Password: Clone + PartialEq> Twin<Source, Password> {
         }
     }
 
-    /// Notes a password that has not logged in, even the right one: the members cannot tell that from a guess.
+    /// Notes a password that has not logged in, even the correct one, because the members cannot distinguish it from a
+    /// guess.
     pub fn refused(&mut self, source: Source, password: Password, at: Tick) {
-        // A source is stopped at half of the number, so whatever it sends after that must not stop the others.
+        // A source is blocked at half of the guess limit, so whatever it sends after that must not block other sources.
         let most = (self.terms.extra_guesses.unwrap_or_default() / 2).max(3) + 2 * self.terms.members;
         let passwords = self.refused.entry(source).or_default();
         passwords.retain(|(other, _)| *other != password);
@@ -100,12 +103,13 @@ impl<Source: Ord, Password: Clone + PartialEq> Twin<Source, Password> {
         self.changes.push(during);
     }
 
-    /// Returns true if the account would be locked when a bind begins, and enough has been guessed to stop its source.
+    /// Returns true if the account would be locked when a bind begins, and there have been enough guesses to block its
+    /// source.
     pub fn may_stop(&self, source: &Source, began: Tick) -> bool {
         self.may_stop_since(last_known(&self.flushes, began).max(last_known(&self.changes, began)), source, began)
     }
 
-    /// The same at a member that has had no read that would show a change.
+    /// Returns whether a source may be blocked at a member that has not made a read that would show a password change.
     pub fn may_stop_unread(&self, source: &Source, began: Tick) -> bool {
         self.may_stop_since(last_known(&self.flushes, began), source, began)
     }
@@ -121,7 +125,7 @@ impl<Source: Ord, Password: Clone + PartialEq> Twin<Source, Password> {
     }
 }
 
-/// Returns when the last of these events happened of which all members know.
+/// Returns the time of the last of these events that all members know of.
 fn last_known(events: &[Range<Tick>], now: Tick) -> Tick {
     events.iter().rfind(|event| event.end < now).map_or(Tick(0), |event| event.start)
 }

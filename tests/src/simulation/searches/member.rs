@@ -18,7 +18,7 @@ use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 use serde_json::json;
 
-/// Parts of the directory. Each has a rule that depends on it alone.
+/// Subtrees of the directory. Each has a cache rule that depends only on that subtree.
 pub(super) const AREAS: [&str; 2] = ["ou=groups,dc=org", "ou=people,dc=org"];
 pub(super) const TTL_MS: u64 = 1_000;
 
@@ -52,7 +52,7 @@ pub(super) struct Member {
     pub(super) outside: Outside,
     /// The versions that writes through this member have produced.
     pub(super) written: Versions,
-    /// This member must not answer with anything older.
+    /// This member must not answer with versions older than these.
     pub(super) promised: Versions,
 }
 

@@ -1,8 +1,8 @@
 //! Writes that race searches at other members, with late answers, late copies, cut connections and reloads.
 //!
 //! Every answer from the cache is checked. It must have been read with the same identity, must show every write whose
-//! barrier the member has passed, and must have been right less than a TTL ago. The cache, the node and the frames are
-//! the product's; the sessions are simulated.
+//! barrier the member has passed, and must have been current less than a TTL ago. The cache, the node and the frames
+//! are the product's; the sessions are simulated.
 
 mod member;
 mod world;
@@ -101,7 +101,7 @@ fn search(world: &mut World, member: usize, area: usize, identity: u8) {
         Lookup::Miss(mut fetch) => world.soon(move |world| {
             let version = world.writes[area].len();
             world.soon(move |world| {
-                // The diagnostic message says what was read, for whom and by which member.
+                // The diagnostic message records what was read, for which identity, and by which member.
                 let said = [area, identity.into(), version, member].map(|number| u8::try_from(number).expect("small"));
                 let entry = request::message(1, &[0x64, 4, 4, 0, 0x30, 0]);
                 let done = request::message(1, &ber::constructed(0x65, &[&[10, 1, 0, 4, 0], &ber::octets(said)]));

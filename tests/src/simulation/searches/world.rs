@@ -36,7 +36,7 @@ pub(super) struct World {
     agenda: BTreeMap<(u64, u64), Action>,
     /// By [`LinkId`]; `None` once it is cut.
     links: Vec<Option<Link>>,
-    /// What a member promises by passing the barrier with this number.
+    /// The versions that a member guarantees once it has passed each barrier, by barrier number.
     barriers: Vec<Versions>,
 }
 
@@ -109,7 +109,7 @@ impl World {
         }
     }
 
-    /// Cuts a connection for a while. Afterwards, the writes that were missed must be made up for.
+    /// Cuts a connection for a while. Afterwards, the members must catch up on the writes that they missed.
     pub(super) fn cut(&mut self) {
         let number = self.random.random_range(0..self.links.len());
         let Some(Link { ends, .. }) = self.links[number].take() else { return };

@@ -102,7 +102,7 @@ async fn until_idle(idle_timeout: Option<(Duration, Forgotten)>, activity: &Noti
     forgotten
 }
 
-/// Copies one direction, and then passes its end on.
+/// Copies data in one direction, and then forwards the end of the stream.
 async fn copy(mut source: Source<'_>, mut to: WriteHalf<'_>, delay: Duration) -> io::Result<()> {
     if delay.is_zero() {
         while let Some(bytes) = source.next().await? {

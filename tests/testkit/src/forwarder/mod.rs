@@ -44,7 +44,7 @@ pub enum State {
     Reset,
     /// Discards everything. The connections lack those bytes afterwards, so they are closed when this state ends.
     Silent,
-    /// Holds each answer back for 4 s, which is longer than a health check may take, and shorter than a bind may.
+    /// Delays each answer by 4 s, which is longer than a health check may take, and shorter than a bind may.
     Slow,
     /// Leads connections to another server. All connections are closed when this state begins, and when it ends.
     Diverted(SocketAddr),
@@ -57,7 +57,7 @@ pub enum Forgotten {
     Reset,
 }
 
-/// What a connection takes over when it is accepted, and keeps until it ends.
+/// The settings that a connection copies when it is accepted, and keeps until it ends.
 #[derive(Clone, Copy, Debug)]
 struct Route {
     server: SocketAddr,
@@ -120,7 +120,7 @@ impl Forwarder {
         Self { address, state, shared }
     }
 
-    /// Puts the server far away: bytes take half of `round_trip` each way, and connecting takes a whole one.
+    /// Simulates a distant server: bytes take half of `round_trip` each way, and connecting takes a full round trip.
     pub fn with_round_trip(self, round_trip: Duration) -> Self {
         let one_way = round_trip / 2;
         self.shared.route.lock().delays = Delays { connect: round_trip, request: one_way, answer: one_way };
@@ -135,12 +135,12 @@ impl Forwarder {
         Endpoint::tcp(self.address)
     }
 
-    /// Returns the number of connections that it has accepted since its start.
+    /// Returns the number of connections that the forwarder has accepted since its start.
     pub fn connections(&self) -> usize {
         self.shared.accepted_connections.load(Ordering::Relaxed)
     }
 
-    /// Changes the state, and waits until new connections meet it. For [`State::Refused`], also waits until all
+    /// Changes the state, and waits until it applies to new connections. For [`State::Refused`], also waits until all
     /// connections are closed.
     pub fn set(&self, state: State) {
         self.state.send_replace(state);
@@ -171,10 +171,10 @@ impl Forwarder {
         self.shared.ports_to_cut.send(port).expect("an open connection");
     }
 
-    /// Runs `work` while each connection may make only so many round trips. Connecting counts as one.
+    /// Runs `work` while each connection may make only the given number of round trips. Connecting counts as one.
     ///
-    /// Further requests are held back, so `work` finishes only if the round trips are enough. This lets a test count
-    /// them without measuring time.
+    /// Further requests are not forwarded, so `work` finishes only if the round trips are enough. This lets a test
+    /// count them without measuring time.
     pub fn within<T>(&self, round_trips: u32, work: impl FnOnce() -> T) -> T {
         self.set_limit(Some(round_trips));
         let result = work();

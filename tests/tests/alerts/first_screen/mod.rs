@@ -21,10 +21,10 @@ const LAPTOP: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 const PHONE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 3);
 const GUESSER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 4);
 const SPRAYED: &str = "Winter2026!";
-/// After so many guesses the manual promises to stop an address, where five failures lock.
+/// The manual guarantees that an address is blocked after this many guesses, with a lockout threshold of five.
 const GUESSES_UNTIL_STOP: usize = 26;
 
-/// Every user has a twin, who gets the same binds without the proxy.
+/// Every user has a twin account, which gets the same binds without the proxy.
 struct Site {
     slapd: Slapd,
     front: Endpoint,
@@ -65,7 +65,7 @@ fn shown(figure: impl std::fmt::Display, colour: &str) -> Shown {
 }
 
 #[test]
-fn the_first_screen_shows_what_a_phone_a_guesser_and_a_locked_account_have_caused() {
+fn the_first_screen_shows_the_effects_of_an_old_password_an_attack_and_a_locked_account() {
     let slapd = Slapd::start(&Settings { shows_lockout: true, ..Settings::default() });
     slapd.modify("cn=default,ou=policies,dc=example,dc=org", &[(Change::Replace, "pwdMaxFailure", &[b"5"])]);
     for user in USERS {
@@ -85,7 +85,7 @@ fn the_first_screen_shows_what_a_phone_a_guesser_and_a_locked_account_have_cause
     viewers.iter().for_each(Viewer::wait_for_first_scrape);
     let assert_shown = |truth: &BTreeMap<&str, Shown>| viewers.each_ref().map(|viewer| viewer.wait_until_shown(truth));
 
-    // In shadow mode, Dave tries his next password too early. Only the first failure was news.
+    // In shadow mode, Dave tries his next password before it is set. Only the first failure was not already cached.
     let of_dave = site.fail(LAPTOP, "dave", &["next"; 4]);
     site.set_password("dave", "next");
     assert_eq!(site.bind(LAPTOP, "dave", "next"), 0);
@@ -120,7 +120,7 @@ fn the_first_screen_shows_what_a_phone_a_guesser_and_a_locked_account_have_cause
     let of_spray: usize = ["erin", "frank", "grace"].map(|user| site.fail(GUESSER, user, &[SPRAYED])).iter().sum();
     assert_eq!(site.bind(GUESSER, "heidi", SPRAYED), 0);
 
-    // Carol's account is locked past the proxy, and her phone keeps trying.
+    // Carol's account is locked by binds that bypass the proxy, and her phone keeps trying.
     for dn in [Slapd::dn("carol"), Site::twin("carol")] {
         guesses[..5].iter().for_each(|guess| assert_eq!(login(&site.slapd.endpoint(), &dn, guess), 49));
     }
@@ -159,12 +159,12 @@ fn the_first_screen_shows_what_a_phone_a_guesser_and_a_locked_account_have_cause
     site.slapd.stop();
     proxy.wait_for_gauge("bindproxy_upstream_up", &[], 0.0);
     assert_eq!(connected.try_bind(&Slapd::dn("alice"), "right"), None);
-    // The proxy notices only at its next survey that it cannot read the policy any more.
+    // The proxy notices only at its next policy discovery that it cannot read the policy any more.
     truth.remove("Safe from an old password");
     truth.extend([("Directory servers down", shown(1, "red")), ("Binds with an error", shown(1, "orange"))]);
     assert_shown(&truth);
 
-    // What was counted stays, and what nobody can tell any more is not green.
+    // After the proxy stops, the counts must remain, and panels whose state is now unknown must not be green.
     drop(proxy);
     truth.retain(|title, _| !title.starts_with("Failed binds: "));
     truth.extend([("Proxies up", shown(0, "red")), ("Proxies down", shown(1, "red"))]);

@@ -27,7 +27,8 @@ impl Viewer {
         Self { name: "the operator", prometheus, proxy }
     }
 
-    /// Scrapes the proxy as a guide says, but every second. Like most, this Prometheus also scrapes another program.
+    /// Scrapes the proxy as a guide says, but every second. Like most installations, this Prometheus also scrapes
+    /// another program.
     pub(super) fn of_guide(guide: &'static str, host: &str, proxy: SocketAddr, other: &Self) -> Self {
         let read = |file: &str| {
             std::fs::read_to_string(format!("{}/../{file}", env!("CARGO_MANIFEST_DIR"))).expect("a file of the manual")
@@ -97,7 +98,8 @@ impl Viewer {
         screen
     }
 
-    /// Asserts that all panels have data, of no other program, and the labels that their legends name.
+    /// Asserts that all panels have data, that no data comes from another program, and that the labels in their legends
+    /// exist.
     pub(super) fn assert_every_panel_shows_the_proxy(&self) {
         let is_up = format!(r#"timestamp(up{{instance="{}"}}) and up == 1"#, self.proxy);
         let time = wait::until("a scrape", PATIENCE, || self.prometheus.query(&is_up).pop()).value;

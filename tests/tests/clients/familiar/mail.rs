@@ -31,7 +31,7 @@ fn familiar_addresses_keep_working_during_1000_guesses() {
 }
 
 #[test]
-fn a_familiar_address_still_needs_the_password_the_account_and_the_proxy() {
+fn a_login_from_a_familiar_address_still_needs_the_password_the_account_and_the_proxy() {
     let mut site = Site::start();
     let server = MailServer::start(&site, "");
     let postfix = server.start_postfix();

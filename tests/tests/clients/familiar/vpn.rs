@@ -20,7 +20,7 @@ const FAKE_TIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
 struct Vpn(FreeRadius);
 
 impl Vpn {
-    /// Follows the page of FreeRADIUS, and then that of familiar addresses.
+    /// Applies the manual's page for FreeRADIUS, and then the page on familiar addresses.
     fn start(site: &Site, clock: Option<&Clock>) -> Self {
         Self::start_with(site, clock, |_| ())
     }
@@ -98,7 +98,7 @@ fn familiar_addresses_keep_working_during_1000_guesses() {
 }
 
 #[test]
-fn a_familiar_address_still_needs_the_password_the_account_and_the_proxy() {
+fn a_login_from_a_familiar_address_still_needs_the_password_the_account_and_the_proxy() {
     let mut site = Site::start();
     let vpn = Vpn::start(&site, None);
     let deleted = site.directory.add_account("bob");

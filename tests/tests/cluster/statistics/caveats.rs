@@ -1,4 +1,4 @@
-//! A report does not look more complete than it is.
+//! A report must say so when its data is incomplete.
 
 use std::process::Command;
 use std::thread::sleep;
@@ -46,7 +46,7 @@ fn the_shadow_report_covers_only_the_time_in_shadow_mode() {
 }
 
 #[test]
-fn offenders_admits_that_a_killed_member_has_taken_its_devices_along() {
+fn offenders_reports_that_the_devices_of_a_killed_member_are_missing() {
     let mut site = Site::start(2, "Enforce");
     let dn = site.slapd.add_user("alice", "right");
     (0..9).for_each(|_| assert_eq!(site.bind(1, &dn, "old"), INVALID_CREDENTIALS));

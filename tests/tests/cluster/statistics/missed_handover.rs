@@ -1,4 +1,4 @@
-//! A member that was not connected to a leaving one does not take its handover for a crash.
+//! A member that was not connected to a leaving member must not mistake the statistics handover for a crash.
 
 use std::thread::sleep;
 
@@ -19,7 +19,8 @@ fn report(lab: &Lab) -> Value {
     lab.pod(UNAWARE).ask_api("/api/v1/report")
 }
 
-/// Returns the cluster after the leaver has ended out of one member's reach, and the start of its statistics.
+/// Returns the cluster after a member has left while another could not reach it, and the start time of the cluster's
+/// statistics.
 fn after_a_missed_handover(user: &str) -> (Lab, i64) {
     let mut lab = Lab::start(&plan(3));
     let began = counted_since(&report(&lab));
@@ -36,14 +37,14 @@ fn after_a_missed_handover(user: &str) -> (Lab, i64) {
 }
 
 #[test]
-fn the_member_asks_the_heir() {
+fn a_member_that_missed_a_handover_asks_the_recipient_and_reports_no_gap() {
     let (lab, began) = after_a_missed_handover("heir-stays");
     wait::until_true("a report without a gap", SOON, || is_as_early(counted_since(&report(&lab)), began));
     assert_eq!(report(&lab)["total"]["refused"], 4);
 }
 
 #[test]
-fn an_heir_that_leaves_tells_the_member() {
+fn a_leaving_recipient_of_a_handover_informs_the_member_that_missed_it() {
     let (mut lab, began) = after_a_missed_handover("heir-leaves");
     assert!(lab.pod_mut(HEIR).stop().success());
     assert!(is_as_early(counted_since(&report(&lab)), began));

@@ -1,4 +1,4 @@
-//! What the help desk knows outlives the members that have counted it, and a loss is admitted.
+//! Help desk statistics outlive the members that counted them, and any loss is reported.
 
 mod caveats;
 mod missed_handover;
@@ -16,8 +16,8 @@ use serde_json::json;
 use self::site::{INVALID_CREDENTIALS, PHONE, Site};
 use crate::fixture::SOON;
 
-/// Times are told in whole seconds, and an inherited one is late by its way to the heir. After this, a later start differs
-/// from an earlier one.
+/// Times are reported in whole seconds, and a time that was handed over is late by its transfer delay. After this wait,
+/// a later start time is distinguishable from an earlier one.
 const A_WHILE: Duration = Duration::from_secs(4);
 
 fn is_as_early(since: i64, began: i64) -> bool {
@@ -58,7 +58,7 @@ fn the_shadow_report_and_the_causes_of_locks_outlive_a_rollout() {
 }
 
 #[test]
-fn members_count_lockouts_together_and_keep_the_phones_through_a_rollout_and_scaling_down() {
+fn cluster_lockout_counts_and_devices_survive_a_rollout_and_scaling_down() {
     let mut site = Site::start(3, "Enforce");
     let began = site.counted_since();
     let owners = site.add_people("owner", 60);
@@ -100,7 +100,7 @@ fn members_count_lockouts_together_and_keep_the_phones_through_a_rollout_and_sca
 }
 
 #[test]
-fn a_crash_is_admitted_also_after_the_next_rollout() {
+fn a_gap_from_a_crash_is_still_reported_after_the_next_rollout() {
     let mut site = Site::start(3, "Enforce");
     let began = site.counted_since();
     assert!(site.explain("for-the-survey")["recordedForSeconds"].as_u64().unwrap() < 600);
@@ -118,7 +118,7 @@ fn a_crash_is_admitted_also_after_the_next_rollout() {
 }
 
 #[test]
-fn members_that_hang_or_die_during_a_hand_over_cost_no_failure_and_add_no_count() {
+fn members_that_hang_or_die_during_a_handover_cause_no_extra_failure_or_count() {
     const INVENTED: u64 = 2_000;
     let mut site = Site::start(3, "Enforce");
     let owners = site.add_people("owner", 10);
@@ -135,7 +135,7 @@ fn members_that_hang_or_die_during_a_hand_over_cost_no_failure_and_add_no_count(
         let before = site.counted_since();
         let counted = site.failed_binds();
 
-        // The heir is the one that receives a parcel of devices.
+        // The recipient of the handover is the member that receives the device data.
         let received = |member: &Proxy| member.metric("bindproxy_cluster_bytes_total", &[("direction", "in")]);
         let earlier = [0, 1].map(|at| received(&site.members[at]));
         site.members[2].terminate();

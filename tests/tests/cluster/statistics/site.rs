@@ -23,7 +23,7 @@ pub(super) struct Site {
 }
 
 impl Site {
-    /// A site of one has no cluster, but a state file.
+    /// A site with one proxy has a state file instead of a cluster.
     pub(super) fn start(size: usize, mode: &str) -> Self {
         let slapd = own_slapd();
         let policy = [
@@ -78,7 +78,7 @@ impl Site {
         }
     }
 
-    /// Each of them has logged in once.
+    /// Adds users who have each logged in once.
     pub(super) fn add_people(&self, kind: &str, count: usize) -> Vec<String> {
         let people: Vec<_> =
             (0..count).map(|number| self.slapd.add_user(&format!("{kind}-{number}"), "right")).collect();
@@ -91,7 +91,7 @@ impl Site {
         endpoint.connect_from(PHONE.parse::<Ipv4Addr>().unwrap()).bind(dn, password)
     }
 
-    /// Sends each owner's old password so many times, to one member after the other.
+    /// Sends each user's old password the given number of times, to one member after the other.
     pub(super) fn poll(&self, owners: &[String], tries: usize) {
         for round in 0..tries {
             for (number, dn) in owners.iter().enumerate() {
@@ -117,7 +117,7 @@ impl Site {
         reading::ask(&self.members[0], dn).1
     }
 
-    /// Returns the audit events of all runs whose action begins so.
+    /// Returns the audit events of all runs whose action begins with this text.
     pub(super) fn events(&self, action: &str) -> Vec<Value> {
         let files =
             (0..3).filter_map(|number| std::fs::read_to_string(self.files.join(&format!("audit-{number}"))).ok());

@@ -39,6 +39,6 @@ fn a_hundred_thousand_refusals_fill_neither_the_log_nor_the_memory() {
     let minutes = 1 + watch.elapsed().as_secs() / 60;
     println!("{lines} lines in {:?}, {growth} bytes more", watch.elapsed());
     assert!((2..=2 * minutes).contains(&(lines as u64)), "{}", proxy.log());
-    // Less than the address of each would take.
+    // The growth must be less than storing the address of each connection would take.
     assert!(growth < 90_000 * 16, "{growth}");
 }

@@ -42,7 +42,7 @@ fn assert_no_connection_storm(balancer: &Forwarder, front: &Endpoint) {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn a_balancer_that_leads_back_is_detected_and_used_again_once_it_is_fixed() {
+fn a_balancer_that_points_back_at_the_proxy_is_detected_and_used_again_once_fixed() {
     let directory = directory();
     let balancer = Forwarder::start(directory.addr());
     let upstream = balancer.endpoint();

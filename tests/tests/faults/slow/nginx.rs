@@ -15,7 +15,7 @@ const NGINX: &str = "/usr/sbin/nginx";
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn the_address_of_a_client_passes_nginx() {
+fn the_proxy_gets_the_client_address_from_nginx() {
     packages::require(&[NGINX]);
     let [front, back, secure_front, secure_back] = [(); 4].map(|()| ports::free_address());
     let header = "proxyProtocol: {mode: V1, trustedCIDRs: [127.0.0.1/32]}";

@@ -1,4 +1,4 @@
-//! A client that asks for much and reads nothing must not grow the proxy.
+//! A client that requests a large result and reads nothing must not increase the proxy's memory use.
 
 use std::time::Duration;
 

@@ -64,7 +64,7 @@ impl Watch {
         watch
     }
 
-    /// What discovery would notice by itself: pods that came and went.
+    /// Updates the scrape targets for pods that came and went, as real service discovery would.
     pub(crate) fn look(&self) {
         let mut items = Vec::new();
         for namespace in &self.namespaces {
@@ -86,14 +86,14 @@ impl Watch {
         println!("{alert} fires");
     }
 
-    /// Waits until it does not fire any more, for whatever labels.
+    /// Waits until the alert no longer fires, with any labels.
     pub(crate) fn ends(&self, alert: &str) {
         self.until(&format!("the end of {alert}"), || {
             self.firing().iter().all(|fires| fires["alertname"] != alert).then_some(())
         });
     }
 
-    /// Waits until these fire in a namespace, and no others: what an installation in order shows.
+    /// Waits until exactly these alerts fire in a namespace, as expected of a healthy installation.
     pub(crate) fn settles(&self, namespace: &str, alerts: &[&str]) {
         let wanted: BTreeSet<&str> = alerts.iter().copied().collect();
         let mut calm = 0;
@@ -101,19 +101,20 @@ impl Watch {
             let firing = self.firing();
             let inside = firing.iter().filter(|fires| fires.get("namespace").is_some_and(|is| is == namespace));
             let names: BTreeSet<&str> = inside.map(|fires| fires["alertname"].as_str()).collect();
-            // Not just before the first scrape.
+            // The alerts count as settled only after the first scrape.
             calm = if names == wanted && self.knows_all_of(namespace) && self.scraped() { calm + 1 } else { 0 };
             (calm >= 5).then_some(())
         });
     }
 
-    /// Every pod that was found answers.
+    /// Returns whether every discovered pod answers its scrapes.
     pub(crate) fn scraped(&self) -> bool {
         let up = self.query("up");
         !up.is_empty() && up.iter().all(|sample| sample.value == 1.0)
     }
 
-    /// Every pod of the namespace was found: what happens before its first scrape is no increase.
+    /// Returns whether every pod of the namespace was discovered. Anything that happens before a pod's first scrape
+    /// does not show as an increase.
     fn knows_all_of(&self, namespace: &str) -> bool {
         let up = self.query("up");
         let pods = must(&["get", "pods", "--namespace", namespace, "-o", "jsonpath={.items[*].metadata.name}"]);
@@ -152,7 +153,7 @@ fn rules(file: &str) -> String {
 }
 
 #[test]
-fn each_alert_is_shown_here_or_left_out_with_the_reason() {
+fn each_alert_is_tested_here_or_listed_with_a_reason_for_omitting_it() {
     let tests = [
         include_str!("../without_others/alerts_node.rs"),
         include_str!("../without_others/alerts_operator.rs"),

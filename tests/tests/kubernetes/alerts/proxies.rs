@@ -1,5 +1,5 @@
-//! Alerts about one BindProxy: its directories, its clients, its configuration and its pods. And the dashboard, which must
-//! have something to show of them.
+//! Alerts about one BindProxy's directories, clients, configuration, and pods. The dashboard must also have data about
+//! them.
 
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
@@ -39,7 +39,8 @@ fn alerts_fire_for_failing_directories_and_every_panel_has_data() {
         let ours = [("namespace", namespace.name()), ("bindproxy", "corp")];
         watch.settles(namespace.name(), &[]);
 
-        // A third failure locks, and the fourth attempt is answered with the lock. Each password is another one.
+        // The third failure locks the account, and the fourth attempt is rejected as locked. Each attempt uses a
+        // different password.
         let victim = directory.slapd.add_user("victim", "right");
         for password in ["a", "b", "c", "d"] {
             assert_eq!(login(lone.pod(0).address(LDAP_PORT), &victim, password), Outcome::Code(49));
@@ -47,7 +48,7 @@ fn alerts_fire_for_failing_directories_and_every_panel_has_data() {
         assert!(directory.slapd.locked(&victim));
         watch.fires("BindProxyLockoutsSeen", &[("bindproxy", "lone")]);
 
-        // Somebody finds it gone before the health check does: the first failovers.
+        // A client finds the server down before the health check does, which causes the first failovers.
         let user = directory.slapd.add_user("alerts", "right");
         assert_eq!(other.slapd.add_user("alerts", "right"), user, "the directories are alike");
         let users = Clients::at(corp.addresses(), &user, "right");
@@ -66,7 +67,7 @@ fn alerts_fire_for_failing_directories_and_every_panel_has_data() {
                 .all(|labels| labels["alertname"] != "BindProxyAllUpstreamsDown" || labels["bindproxy"] == "lone"),
             "corp has another directory"
         );
-        // There and back twice are four changes.
+        // Going down and up twice makes four state changes.
         directory.slapd.start_again();
         watch.ends("BindProxyUpstreamDown");
         directory.slapd.stop();
@@ -77,7 +78,7 @@ fn alerts_fire_for_failing_directories_and_every_panel_has_data() {
 
         every_panel_shows_something(&watch, namespace);
 
-        // Slow and narrow: every bind takes three seconds, and there is one connection.
+        // A slow directory with little capacity: every bind takes three seconds, and there is one connection.
         let slow = scripted();
         slow.script(|script| {
             script.when(Match::bind(), Behaviour::Delay(Duration::from_secs(3)));
@@ -139,7 +140,7 @@ fn alerts_fire_for_storms_full_caches_many_connections_and_rejected_peers() {
         drop(crowd);
         watch.ends("BindProxyConnectionsNearLimit");
 
-        // Somebody who is no member.
+        // Connect to the cluster port as a client that is not a member.
         connect(pod.address(MEMBERS)).write_all(b"GET / HTTP/1.1\r\n\r\n").expect("write");
         watch.fires("BindProxyClusterRejected", &ours);
     });
@@ -192,7 +193,7 @@ fn alerts_fire_for_refused_configurations_and_expiring_certificates() {
     any(not(e2e_full), lacks = "own_cluster"),
     ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
 )]
-fn pods_that_hang_or_restart() {
+fn alerts_fire_for_pods_that_hang_or_restart() {
     with_namespace("alerts-pods", |namespace| {
         let watch = Watch::over(&[namespace.name()]);
         let proxies =
@@ -222,7 +223,7 @@ fn connect(address: SocketAddr) -> TcpStream {
     TcpStream::connect(address).unwrap_or_else(|error| panic!("{address}: {error}"))
 }
 
-/// Each query of the dashboard has an answer, as far as it asks for what is scraped here.
+/// Asserts that each dashboard query returns data, if it uses metrics that are scraped here.
 fn every_panel_shows_something(watch: &Watch, namespace: &Namespace) {
     let (mut silent, mut asked) = (Vec::new(), 0);
     for query in Dashboard::read().queries(&[("namespace", namespace.name()), ("bindproxy", "corp")]) {

@@ -20,7 +20,7 @@ const LOGIN: &str = "uid=alice";
 
 #[test]
 #[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
-fn the_resource_of_the_readme_serves_only_verified_ldaps() {
+fn the_bind_proxy_from_the_readme_serves_only_verified_ldaps() {
     with_namespace("tls-default", |namespace| {
         let site = Site::new(namespace);
         let proxies = site.apply("");

@@ -1,4 +1,4 @@
-//! Alerts about the operator, and what it says of the BindProxies.
+//! Alerts about the operator, and about the state that it reports for BindProxies.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
@@ -9,7 +9,7 @@ use bindproxy_tests::kubernetes::{Namespace, Upstream, alone_with_namespace, clu
 use super::undecodable::Loosened;
 use crate::alerts::{self, Watch};
 
-/// Logins never depend on it, so that all of this is about changes that do not come about.
+/// Logins never depend on the operator, so all of these alerts are about changes that are not applied.
 #[test]
 #[cfg_attr(not(e2e_full), ignore = "takes minutes: make e2e-full")]
 fn alerts_fire_when_the_operator_has_no_leader_is_down_or_fails() {
@@ -37,7 +37,7 @@ fn body(namespace: &Namespace, watch: &Watch) {
         watch.firing()
     );
 
-    // A Secret that is not there.
+    // A BindProxy that refers to a missing Secret.
     let waiting = namespace.bind_proxy(
         "waiting",
         &format!(
@@ -49,7 +49,7 @@ fn body(namespace: &Namespace, watch: &Watch) {
     watch.fires("BindProxyNotReady", &system);
     waiting.delete();
 
-    // What the API server answers with neither a missing right nor an invalid object is tried again.
+    // The operator retries any API server error other than a missing permission or an invalid object.
     let policy = Policy::that_refuses_services(namespace);
     let refused = namespace.bind_proxy("refused", &format!("replicas: 1\nupstreams: [{}]", directory.clear("dc1")));
     watch.fires("BindProxyOperatorReconcileErrors", &system);
@@ -72,7 +72,7 @@ fn body(namespace: &Namespace, watch: &Watch) {
     drop(loosened);
     watch.ends("BindProxyOperatorRejectedResources");
 
-    // Somebody else holds the Lease, and renews it.
+    // Another client holds the Lease, and renews it.
     watch.until("somebody else to lead", || {
         let lease = r#"{"spec": {"holderIdentity": "somebody", "leaseDurationSeconds": 60}}"#;
         let _told = kubectl(&["patch", "lease", RELEASE, "--namespace", SYSTEM, "--type=merge", "-p", lease]);
@@ -89,8 +89,8 @@ fn body(namespace: &Namespace, watch: &Watch) {
     watch.ends("BindProxyOperatorNoLeader");
 }
 
-/// A policy of the cluster that keeps Services out of one namespace with an answer that is no refusal of the operator's
-/// rights (413). It goes when this is dropped.
+/// An admission policy that rejects Services in one namespace with status 413, which is not a permission error. It is
+/// deleted when this is dropped.
 struct Policy(String);
 
 impl Policy {

@@ -13,17 +13,18 @@ use bindproxy_tests::kubernetes::{Clients, Pod, Upstream, alone_with_namespace, 
 use bindproxy_tests::scrape;
 use bindproxy_tests::wait::{self, Stopwatch};
 
-/// The pauses of the operator, of its watches and of kubelets add up after an outage; a kubelet takes a minute and more.
+/// After an outage, the retry delays of the operator, its watches, and the kubelets add up. A kubelet can take more
+/// than a minute.
 const RECONNECTED: Duration = Duration::from_secs(150);
 
-/// Clients and pods need no API server, not even a pod that crashes meanwhile; the operator waits for it in patience and
-/// goes on where it was.
+/// Clients and pods need no API server, not even a pod that crashes meanwhile. The operator waits for the API server,
+/// and then resumes its work.
 #[test]
 #[cfg_attr(
     any(not(e2e_full), lacks = "own_cluster"),
     ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
 )]
-fn without_the_api_server_everybody_serves() {
+fn all_pods_keep_serving_without_the_api_server() {
     alone_with_namespace("api-down", |namespace| {
         let cluster = namespace.cluster();
         let directory = Upstream::shared();
@@ -52,11 +53,11 @@ fn without_the_api_server_everybody_serves() {
             joined_at(&pods[2]).is_some_and(|now| Some(now) != joined) && ready(&pods[2])
         });
         figures::record_seconds("API server down: a crashed pod is back", watch.elapsed());
-        // It knows what was known before it died, and the others tell it what is new.
+        // The restarted pod knows the failures from before its crash, and learns new ones from the others.
         assert_eq!(login(pods[2].address(LDAP_PORT), &early, "stale"), Outcome::Code(49));
         assert_eq!(slapd.binds(&early), 1, "the pod that came back knows");
         learned_by_all(slapd, &pods, &late, 1);
-        // Not a wait for something: the API server is away so long.
+        // This is the length of the API server's outage, not a wait for a condition.
         let away = Duration::from_secs(120);
         std::thread::sleep(away.saturating_sub(watch.elapsed()));
         let (status, _) = scrape::get(operator.address(ADMIN_PORT), "/livez").expect("the operator is there");
@@ -87,7 +88,8 @@ fn without_the_api_server_everybody_serves() {
         assert_eq!(slapd.failures(&phone), 1, "slapd's own counter after {storm}");
         assert_eq!(slapd.binds(&phone), 1, "binds in slapd's log after {storm}");
 
-        // Its caches can be stale for minutes after the outage, and the next test's Services would get no endpoints.
+        // The controller manager's caches can be stale for minutes after the outage, and the next test's Services would
+        // get no endpoints.
         stop(CONTROL_PLANE, "kube-controller-manager", "TERM").start();
     });
 }

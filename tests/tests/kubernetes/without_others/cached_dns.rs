@@ -14,10 +14,11 @@ use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, cluster};
 
 use crate::plugin::Helpdesk;
 
-/// The manual's promise. It is shorter than the life of a cached answer, so DNS cannot keep it.
+/// The time that the manual guarantees. It is shorter than the lifetime of a cached DNS answer, so DNS alone cannot
+/// meet it.
 pub(super) const INTRODUCED_WITHIN: Duration = Duration::from_secs(15);
 
-/// Holds until it is dropped.
+/// Keeps the DNS cache enabled until it is dropped.
 pub(super) struct CachedDns {
     corefile: PathBuf,
     usual: String,

@@ -13,8 +13,8 @@ use bindproxy_tests::kubernetes::{alone_with_namespace, cluster};
 
 use crate::others_kinds::{CERT_MANAGER, MONITORING, expect_known};
 
-/// The chart's own monitors and rules, by a real upgrade; and those of each file of values and the example of the documents,
-/// tried.
+/// Checks the chart's own monitors and rules with a real upgrade, and those of each values file and of the manual's
+/// example with a dry run.
 #[test]
 fn the_published_crds_keep_every_field_of_the_chart_and_the_manual() {
     alone_with_namespace("chart-kinds", |namespace| {
@@ -46,7 +46,8 @@ fn the_published_crds_keep_every_field_of_the_chart_and_the_manual() {
         for file in fs::read_dir(chart.join("ci")).expect("files of values") {
             let file = file.expect("a file").path();
             let file = file.to_str().expect("UTF-8");
-            // No cluster is asked, and one of them has BindProxies and sidecars.
+            // Helm does not query a cluster here, and one of the values files needs the APIs for BindProxies and
+            // sidecars.
             let policies = "--api-versions=admissionregistration.k8s.io/v1/MutatingAdmissionPolicy";
             let ours = "--api-versions=bindproxy.io/v1alpha1/BindProxy";
             for object in monitoring(&helm(&["template", "bp", chart_path, "-f", file, policies, ours])) {
@@ -61,7 +62,7 @@ fn the_published_crds_keep_every_field_of_the_chart_and_the_manual() {
     });
 }
 
-/// Values that ask for these, and fail where the cluster does not have their kinds.
+/// Returns values that enable these objects, and that fail if the cluster lacks their kinds.
 fn enabled(values: [&str; 2]) -> Vec<String> {
     let set =
         |value| format!("{value}.enabled=true,{value}.renderMode=failIfMissing,{value}.labels.release=prometheus");

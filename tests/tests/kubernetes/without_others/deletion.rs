@@ -17,7 +17,7 @@ fn a_bind_proxy_can_be_deleted_without_an_operator() {
     });
 }
 
-/// The operator is scaled to nothing until this is dropped.
+/// Scales the operator to zero until this is dropped.
 struct NoOperator;
 
 impl NoOperator {

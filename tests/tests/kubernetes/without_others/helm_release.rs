@@ -23,7 +23,7 @@ use bindproxy_tests::{process, releases, wait};
 
 use super::old_manifests::OldManifests;
 
-/// What a release makes beside the CRD, which stays.
+/// The kinds of objects that a release creates, apart from the CRD, which is kept.
 const KINDS: &str = "deployments,services,serviceaccounts,roles,rolebindings,clusterroles,clusterrolebindings";
 pub(super) const POLICIES: &str = "mutatingadmissionpolicybindings,mutatingadmissionpolicies,\
     validatingadmissionpolicybindings,validatingadmissionpolicies";
@@ -45,7 +45,7 @@ fn uninstall_reinstall_and_upgrade_leave_the_proxies_alone() {
         clients.until(20);
         let before = Standing::of(&proxies);
 
-        // It takes over what Helm 4 has left, and Helm 4 does the same afterwards.
+        // Helm 3 takes over the release from Helm 4, and Helm 4 takes it back afterwards.
         let helm = Helm::Three;
         assert_ne!(released(), "", "the release consists of labelled objects");
         let watch = Stopwatch::start();
@@ -64,7 +64,7 @@ fn uninstall_reinstall_and_upgrade_leave_the_proxies_alone() {
         let deployment = operator();
 
         let watch = Stopwatch::start();
-        // As docs/install.md has it: with no value at all, so that those of the installation stay.
+        // Upgrade without any values, as docs/install.md says, so that those of the installation are kept.
         helm.must(&["upgrade", RELEASE, path(&newer), "--namespace", SYSTEM, "--wait", "--timeout", "180s"]);
         figures::record_seconds(&format!("helm: upgrade ({helm:?})"), watch.elapsed());
         proxies.ready();
@@ -75,14 +75,14 @@ fn uninstall_reinstall_and_upgrade_leave_the_proxies_alone() {
         assert_ne!(definition().spec.versions[0].schema_description(), "Older.", "the definition is upgraded too");
         assert_eq!(Standing::of(&proxies), before, "after {helm:?} upgraded");
 
-        // It is the new operator that has the say: what is changed now comes about, without a restart.
+        // The new operator is in control: a change that is made now is applied without a restart.
         proxies.patch("spec: {cache: {ttlSeconds: 601}}");
         proxies.ready();
         assert_eq!(Standing::of(&proxies).pods, before.pods);
 
         let log = clients.stop();
         println!("{log}");
-        // None of them tries again, so that a connection which ended would show.
+        // The clients do not retry, so that any closed connection would show.
         log.expect_only(0);
     });
 }
@@ -94,7 +94,7 @@ fn uninstall_reinstall_and_upgrade_leave_the_proxies_alone() {
     any(lacks = "history", lacks = "own_cluster"),
     ignore = "needs the history of git and a cluster that was started here"
 )]
-fn an_update_from_the_previous_release_fails_no_login_and_forgets_no_failure() {
+fn an_update_from_the_previous_release_fails_no_login_and_loses_no_cached_failure() {
     let release = releases::previous();
     changing_the_release("update", |namespace| {
         std::thread::scope(|scope| {
@@ -167,10 +167,11 @@ fn an_update_from_the_previous_release_fails_no_login_and_forgets_no_failure() {
     });
 }
 
-/// BindProxies in the values come with the release, are asked by `helm test`, and go when they leave the values.
+/// BindProxies in the values are created with the release, are checked by `helm test`, and are deleted when they are
+/// removed from the values.
 #[test]
 #[cfg_attr(not(e2e_full), ignore = "takes minutes: make e2e-full")]
-fn helm_test_asks_the_proxies_of_the_values() {
+fn helm_test_checks_the_proxies_listed_in_the_values() {
     changing_the_release("helm-test", |namespace| {
         let directory = Upstream::shared();
         let bind_proxies = format!(
@@ -188,7 +189,7 @@ fn helm_test_asks_the_proxies_of_the_values() {
             figures::record_seconds(&format!("helm: helm test ({helm:?})"), watch.elapsed());
         }
 
-        // One that is not there, so that this cannot pass whatever happens.
+        // Test a proxy that does not exist, to prove that the test can fail.
         let nobody = format!("tests.ldap={{nobody.{}.svc:389}}", namespace.name());
         cluster().install(&["--set-json", &bind_proxies, "--set", &nobody]);
         let (done, told) = cluster().helm(&["test", RELEASE, "--namespace", SYSTEM, "--timeout", "20s"]);
@@ -204,7 +205,7 @@ fn helm_test_asks_the_proxies_of_the_values() {
     });
 }
 
-/// Nothing is changed, and the message has the name.
+/// Nothing is changed, and the error message names the mistyped value.
 #[test]
 fn a_mistyped_value_fails_with_its_name() {
     with_namespace("helm-typo", |_| {
@@ -262,7 +263,7 @@ impl Helm {
     }
 }
 
-/// What nobody may touch who only changes the operator.
+/// The state that must not change when only the operator is changed.
 #[derive(Debug, PartialEq)]
 struct Standing {
     definition: Option<String>,
@@ -290,7 +291,7 @@ impl Standing {
     }
 }
 
-/// Alone, and with the installation of this suite afterwards, however it ends.
+/// Runs the test exclusively, and restores the suite's installation afterwards, however the test ends.
 pub(super) fn changing_the_release(test: &str, body: impl FnOnce(&Namespace)) {
     alone_with_namespace(test, |namespace| {
         let outcome = catch_unwind(AssertUnwindSafe(|| body(namespace)));
@@ -301,7 +302,7 @@ pub(super) fn changing_the_release(test: &str, body: impl FnOnce(&Namespace)) {
         let _gone =
             kubectl(&["delete", "pods", "--namespace", SYSTEM, "--selector", "app.kubernetes.io/component=test"]);
         let restored = catch_unwind(AssertUnwindSafe(|| cluster().install(&[])));
-        // Helm keeps them. A cluster without injection lacks these kinds.
+        // Helm keeps the policies on uninstall. A cluster without injection lacks these kinds.
         let _gone = kubectl(&["delete", POLICIES, "--selector", &format!("app.kubernetes.io/instance={RELEASE}")]);
         if let Err(panic) = outcome.and(restored) {
             resume_unwind(panic);

@@ -1,4 +1,5 @@
-//! The operator is killed between the steps of issuing and rotating a certificate. An admission policy holds it there.
+//! The operator is killed between the steps of issuing and rotating a certificate. An admission policy holds the
+//! operator at each step.
 
 use serde_json::json;
 

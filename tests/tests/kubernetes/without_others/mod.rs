@@ -1,4 +1,4 @@
-//! Tests that take something away from all others: the operator, the API server or a node. Tests run in the
+//! Tests that take away something that all other tests need: the operator, the API server, or a node. Tests run in the
 //! order of their paths, so these come last, and no other test waits for them.
 
 mod alerts_node;

@@ -1,4 +1,4 @@
-//! Scenario 13: the operator is away, also in the middle of a rollout; it is killed; and of two, the other takes over.
+//! Scenario 13: the operator is absent (also during a rollout), is killed, or fails over to a second operator.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +12,10 @@ use bindproxy_tests::kubernetes::{Clients, Cluster, Namespace, Pod, Proxies, Ups
 use bindproxy_tests::scrape;
 use bindproxy_tests::wait::{self, Stopwatch};
 
-/// A rollout that began goes to its end without the operator, pods that die come back, clients notice nothing; and when the
-/// operator returns it finds all as it should be and changes nothing.
+/// A rollout that has begun finishes without the operator, pods that die are replaced, and clients notice nothing. When
+/// the operator returns, it finds nothing to change.
 #[test]
-fn without_the_operator_everything_goes_on() {
+fn rollouts_and_logins_continue_without_the_operator() {
     alone_with_namespace("operator-away", |namespace| {
         let cluster = namespace.cluster();
         let directory = Upstream::shared();
@@ -30,7 +30,7 @@ fn without_the_operator_everything_goes_on() {
         let logins = Clients::at(service, &person, "right").count(2).connecting_anew().retrying().start();
         storm.until(50);
 
-        // Another template, and the operator goes while its first pod is on its way.
+        // Change the template, and remove the operator while the first pod is being replaced.
         let before = generation(namespace);
         proxies.patch("spec: {pod: {annotations: {example.org/round: second}}}");
         proxies.until("the rollout's beginning", PATIENCE, || (generation(namespace) > before).then_some(()));
@@ -68,10 +68,11 @@ fn without_the_operator_everything_goes_on() {
     });
 }
 
-/// A crash in the middle of a rollout: the container starts again, has the lease as before, and the rollout ends once.
+/// The operator crashes during a rollout. Its container restarts and still holds the lease, and the rollout finishes
+/// once.
 #[test]
 #[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
-fn a_killed_operator_goes_on_where_it_was() {
+fn a_killed_operator_resumes_its_rollout() {
     alone_with_namespace("operator-killed", |namespace| {
         let cluster = namespace.cluster();
         let directory = Upstream::shared();
@@ -104,10 +105,11 @@ fn a_killed_operator_goes_on_where_it_was() {
     });
 }
 
-/// Two operators: one works, the other waits. Whether the first is deleted at once or ends in order, the other takes over, and
-/// never both work. One that ends in order gives the lease back: its lease would last longer than the test waits.
+/// One operator leads, and a second one waits. Whether the leader is deleted by force or exits gracefully, the other
+/// takes over, and both never work at once. A leader that exits gracefully releases the lease, which would otherwise
+/// last longer than the test waits.
 #[test]
-fn the_other_operator_takes_over() {
+fn the_standby_operator_takes_over_from_the_leader() {
     alone_with_namespace("operator-ha", |namespace| {
         let cluster = namespace.cluster();
         let directory = Upstream::shared();
@@ -139,7 +141,7 @@ fn the_other_operator_takes_over() {
             });
             figures::record_seconds(&format!("operator: lease moved after the leader was {how}"), watch.elapsed());
             assert_eq!(holder(), Some(next.name()));
-            // It does not only hold a lease.
+            // The new leader must also apply changes, not just hold the lease.
             proxies.patch(&format!("spec: {{service: {{annotations: {{example.org/how: {how}}}}}}}"));
             proxies.until("the change to arrive", PATIENCE, || {
                 let service: k8s_openapi::api::core::v1::Service = namespace.get("corp")?;
@@ -157,7 +159,7 @@ fn works(operator: &Pod) -> bool {
         .is_some_and(|leads| leads == 1.0)
 }
 
-/// The operator has looked at this BindProxy often enough since it started, and has told that all is well.
+/// Waits until the operator has reconciled this BindProxy often enough since its start, and has reported it as healthy.
 fn settled(cluster: &Cluster, proxies: &Proxies<'_>) {
     let looks = || {
         let operator = operators(cluster).pop()?;

@@ -1,7 +1,7 @@
-//! Figures: what the operator takes with one BindProxy and with 500, while nothing changes.
+//! Measures the operator's resource use with one BindProxy and with 500, while nothing changes.
 //!
-//! Of the 500, one has a pod and 499 have `replicas: 0`: everything of them but pods is real and watched. Nodes of this
-//! kind could not run 500 pods.
+//! Of the 500, one has a pod and 499 have `replicas: 0`: all their objects except pods are real and watched. Nodes of
+//! this kind could not run 500 pods.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,21 +15,22 @@ use bindproxy_tests::kubernetes::pods::Usage;
 use bindproxy_tests::kubernetes::{Namespace, Upstream, alone_with_namespace, figures};
 use bindproxy_tests::wait::{self, Stopwatch};
 
-/// BindProxies in all.
+/// The total number of BindProxies.
 const MANY: usize = 500;
-/// How many one `kubectl apply` makes.
+/// The number of BindProxies that one `kubectl apply` creates.
 const AT_A_TIME: usize = 50;
-/// How long it is watched. The operator looks at each BindProxy once in that time by itself.
+/// How long the operator is measured. It reconciles each BindProxy once in that time.
 const WATCHED: Duration = Duration::from_secs(60);
 /// As installed by default, unlike for the other tests.
 const RESYNC: &str = "operator.resyncSeconds=60";
-/// The most of one core, in percent, for looks that find nothing to do: three times what 500 take on two cores that have other
-/// work too, and a quarter of what they took while each was looked at every ten seconds.
+/// The maximum CPU use, in percent of one core, for reconciliations that change nothing. It is three times what 500
+/// BindProxies need on two busy cores, and a quarter of what they need with a reconciliation every ten seconds.
 const BUSY: f64 = 5.0;
-/// For 500 BindProxies with six objects each, and for the garbage collection of the API server to remove them.
+/// The time allowed to create 500 BindProxies with six objects each, and for the API server's garbage collection to
+/// remove them.
 const APPLIED: Duration = Duration::from_secs(900);
 
-/// The target: 30 MB with one BindProxy, next to no time on a processor, and no write while nothing changes.
+/// The target: 30 MB with one BindProxy, almost no CPU time, and no write while nothing changes.
 #[test]
 #[cfg_attr(
     any(not(e2e_full), lacks = "own_cluster"),
@@ -45,7 +46,7 @@ fn the_idle_operator_stays_below_30_mb_with_one_bind_proxy() {
     });
 }
 
-/// The target: 100 MB with 500 BindProxies; the rest as with one.
+/// The target: 100 MB with 500 BindProxies. The other targets are the same as with one.
 #[test]
 #[cfg_attr(
     any(not(e2e_full), lacks = "own_cluster"),
@@ -84,7 +85,8 @@ fn the_idle_operator_stays_below_100_mb_with_500_bind_proxies() {
         figures::record_seconds("operator: 500 BindProxies applied", watch.elapsed());
         let resident = at_rest(namespace, MANY, WATCHED);
         assert!(resident < 100e6, "{resident} octets");
-        // Before the operator of the other tests starts: it would have to do with all that is left.
+        // Delete them before the operator of the other tests starts, because it would have to reconcile all that are
+        // left.
         let deleted = namespace.kubectl(&["delete", "bindproxies", "--all"]);
         assert!(deleted.done, "{}", deleted.errors);
         wait::until_true("the end of everything", APPLIED, || {
@@ -92,14 +94,14 @@ fn the_idle_operator_stays_below_100_mb_with_500_bind_proxies() {
             let (sets, services) = (namespace.list::<StatefulSet>(), namespace.list::<Service>());
             let (files, accounts) = (namespace.list::<ConfigMap>(), namespace.list::<ServiceAccount>());
             let has_owner = |file: &ConfigMap| file.metadata.owner_references.is_some();
-            // Each namespace has a ServiceAccount by itself, and the ConfigMap of a CA outlives its BindProxy.
+            // Each namespace has a ServiceAccount by default, and the ConfigMap of a CA outlives its BindProxy.
             sets.is_empty() && services.is_empty() && !files.iter().any(has_owner) && accounts.len() <= 1
         });
         usual.back();
     });
 }
 
-/// Watches the operator while nothing changes; its memory in octets.
+/// Measures the operator while nothing changes, and returns its memory use in bytes.
 fn at_rest(namespace: &Namespace, count: usize, time: Duration) -> f64 {
     let operator = operators(namespace.cluster()).pop().expect("an operator");
     settled(namespace);

@@ -12,7 +12,7 @@ const PAGE: &str = "docs/quick-start.md";
 const PREVENTED: &str = "bindproxy_lockout_attempts_prevented_total ";
 
 #[test]
-fn the_quick_start_keeps_the_account_open_and_prints_what_the_page_shows() {
+fn the_quick_start_keeps_the_account_unlocked_and_prints_what_the_page_shows() {
     alone_with_namespace("readme", |namespace| {
         installation::uninstalled_during(cluster(), || follow(namespace));
     });
@@ -23,7 +23,7 @@ fn follow(namespace: &Namespace) {
     let scratch = Scratch::new("readme");
     for (variable, name) in [("KUBECTL", "kubectl"), ("HELM", "helm")] {
         let tool = scratch.join(name);
-        // The programs of this suite, by the names that the reader types.
+        // Install this suite's programs under the names that the page uses.
         std::fs::write(&tool, format!("#!/bin/sh\nexec {} \"$@\"\n", program(variable, name).display()))
             .expect("write");
         process::run(Command::new("chmod").arg("+x").arg(tool));

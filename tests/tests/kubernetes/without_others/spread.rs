@@ -4,14 +4,14 @@ use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::nodes::{addresses, spread};
 use bindproxy_tests::kubernetes::{Namespace, Pod, Upstream, alone_with_namespace};
 
-/// A node that fails takes no more than its share with it, though another node has more room.
+/// A node that fails takes down no more than its even share of pods, even if the nodes differ in free capacity.
 #[test]
 #[cfg_attr(
     any(not(e2e_full), lacks = "own_cluster"),
     ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
 )]
 fn pods_spread_evenly_although_one_node_is_fuller() {
-    // Alone, because what others put on a node counts too.
+    // Run exclusively, because the pods of other tests would affect the scheduling.
     alone_with_namespace("spread", |namespace| {
         let nodes = addresses();
         fill(namespace, nodes.keys().next().expect("a node"));
@@ -28,7 +28,7 @@ fn pods_spread_evenly_although_one_node_is_fuller() {
     });
 }
 
-/// A pod that asks for much of a node, so that the scheduler would rather have everything on the others.
+/// Creates a pod that requests much of a node's resources, so that the scheduler prefers the other nodes.
 fn fill(namespace: &Namespace, node: &str) {
     namespace.apply(&format!(
         "{{apiVersion: v1, kind: Pod, metadata: {{name: ballast}}, spec: {{nodeSelector: {{kubernetes.io/hostname: {node}}},

@@ -37,7 +37,8 @@ fn an_undecodable_bind_proxy_does_not_hold_up_the_others() {
             (events.contains("InvalidSpec") && events.contains("deafening")).then_some(())
         });
 
-        // A change of one that was there, a new one, and the watch from its beginning, which lists the bad one first.
+        // Change an existing BindProxy, create a new one, and restart the operator, whose watch lists the bad one
+        // first.
         good.scale(2);
         good.ready();
         namespace.bind_proxy("new", &spec).ready();
@@ -49,7 +50,7 @@ fn an_undecodable_bind_proxy_does_not_hold_up_the_others() {
         let left = namespace.kubectl(&["get", "statefulset", "bad", "--ignore-not-found", "-o", "name"]).output;
         assert!(left.is_empty(), "nothing is made of it: {left}");
 
-        // Its owner corrects it.
+        // A user corrects the BindProxy.
         let correct = [
             "patch",
             "bindproxy",
@@ -77,7 +78,7 @@ fn rejected() -> f64 {
         .sum()
 }
 
-/// The resource definition without the list of levels, until this is dropped.
+/// Removes the list of allowed levels from the CRD until this is dropped.
 pub(crate) struct Loosened(Value);
 
 impl Loosened {

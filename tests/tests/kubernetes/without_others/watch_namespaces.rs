@@ -31,7 +31,7 @@ const RIGHTS: [(&str, &[&str]); 16] = [
 ];
 const OWNED: &[&str] = &["get", "list", "watch", "create", "patch", "delete"];
 const ALL_NAMESPACES: &str = "";
-/// Every verb that anything could be done with.
+/// All verbs that a permission could grant.
 const VERBS: [&str; 8] = ["get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"];
 
 #[test]
@@ -46,7 +46,8 @@ fn the_operator_neither_touches_nor_has_rights_in_other_namespaces() {
         let untouched = other.bind_proxy("corp", &spec);
         let proxies = watched.bind_proxy("corp", &spec);
         proxies.ready();
-        // Its neighbour is ready, so an operator that saw this one would have begun with it.
+        // The BindProxy in the watched namespace is ready, so an operator that saw this one would have started on it
+        // too.
         assert_eq!(untouched.status().observed_generation, Some(-1), "{:?}", untouched.status());
         for kind in ["statefulsets", "services", "secrets", "pods"] {
             let found = other.kubectl(&["get", kind, "-o", "name"]).output;
@@ -70,7 +71,7 @@ fn the_operator_neither_touches_nor_has_rights_in_other_namespaces() {
     });
 }
 
-/// What is not as the table has it.
+/// Returns the permissions that differ from the table.
 fn differences(namespace: &str, watched: bool) -> Vec<String> {
     let mut wrong = Vec::new();
     for (resource, verbs) in RIGHTS {
@@ -99,8 +100,8 @@ fn may(verb: &str, resource: &str, namespace: &str) -> bool {
     answer.expect("an answer to the review").status.expect("a verdict").allowed
 }
 
-/// Somebody takes the right to change StatefulSets away: the status says so, what runs goes on, and all is well when the
-/// right is back.
+/// The permission to change StatefulSets is revoked. The status reports it, running pods are unaffected, and the
+/// operator recovers when the permission is restored.
 fn denied_and_allowed_again(namespace: &Namespace) {
     let proxies = Proxies::of(namespace, "corp");
     let before = proxies.incarnations();

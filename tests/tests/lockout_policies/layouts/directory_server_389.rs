@@ -59,7 +59,7 @@ fn add_second_suffix(server: &DirectoryServer389) -> [String; 3] {
 
 /// Each layout builds on the one before, because a new server takes long to start.
 #[test]
-fn from_a_new_server_to_local_policies() {
+fn init_reports_the_true_protection_for_each_layout_from_a_new_server_to_local_policies() {
     let server = &DirectoryServer389::start_without_tls();
     server.turn_access_log_off();
     let reader = &server.add_user("reader", PASSWORD);

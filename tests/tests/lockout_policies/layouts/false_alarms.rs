@@ -1,4 +1,4 @@
-//! Healthy OpenLDAP sites, at which neither clients nor administrators may end the verdict by accident.
+//! Healthy OpenLDAP sites, at which neither clients nor administrators may accidentally change the safety verdict.
 
 use std::io;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use super::openldap::{POLICY, SECOND, Site, add_people};
 use super::{Expected, cleartext};
 
 #[test]
-fn manual_locks_and_a_lockout_under_an_earlier_policy() {
+fn manual_locks_and_a_lockout_under_an_earlier_policy_leave_the_verdict_safe() {
     let site = Site::start(|_| Settings::default());
     let earlier = site.slapd.add_user("earlier", "right");
     for guess in ["one", "two", "three"] {
@@ -75,7 +75,7 @@ fn a_user_who_locks_their_own_account_during_a_failed_bind() {
 }
 
 #[test]
-fn a_default_policy_that_writes_locks_and_ignores_them() {
+fn a_default_policy_that_records_but_ignores_locks_is_reported_as_no_lockout() {
     let site = Site::start(|_| Settings::default());
     front::replace(&mut site.slapd.admin(), POLICY, &[("pwdLockout", "FALSE")]);
     front::replace(&mut site.slapd.admin(), &site.reader, &[("pwdPolicySubentry", POLICY)]);
@@ -91,7 +91,7 @@ fn hidden_attributes_count_only_within_the_base_dns_and_after_a_login() {
     let hidden = "to filter=(sn=hidden) attrs=pwdFailureTime,pwdAccountLockedTime,pwdChangedTime by * none";
     let access = vec![hidden.to_owned(), "to * by * read".to_owned()];
     let site = Site::start(|_| Settings { access, ..Settings::default() });
-    // The survey's sample ends before the entries below.
+    // The sample that policy discovery reads ends before the entries below.
     for number in 0..20 {
         site.slapd.add_user(&format!("user-{number}"), "right");
     }
@@ -117,7 +117,7 @@ fn hidden_attributes_count_only_within_the_base_dns_and_after_a_login() {
 }
 
 #[test]
-fn the_root_dns_of_three_glued_databases() {
+fn the_root_dns_of_three_glued_databases_cause_no_false_alarm() {
     let names = ["east", "west", "north"];
     let root = |name: &str| format!("cn={name}-admin,ou={name},{SUFFIX}");
     let site = Site::start(|files| {
@@ -135,7 +135,7 @@ fn the_root_dns_of_three_glued_databases() {
 }
 
 #[test]
-fn hidden_accounts_without_ppolicy() {
+fn hidden_accounts_without_ppolicy_leave_the_verdict_at_policy_unreadable() {
     let site = Site::start(|files| Settings {
         after_database: format!(
             "database mdb\nsuffix {SECOND}\nrootdn {ADMIN}\ndirectory {}\n\

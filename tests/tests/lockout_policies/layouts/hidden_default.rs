@@ -35,7 +35,7 @@ fn locks_once(layout: &mut Layout<'_>, reason: &'static str) {
 }
 
 #[test]
-fn a_visible_policy_with_a_higher_threshold() {
+fn a_laxer_visible_policy_is_reported_after_one_early_lockout() {
     let mut site = with_hidden_default(AFTER_TWENTY);
     let running = site.play("hidden default", |it| locks_once(it, "EarlyLockout"));
     site.slapd.reconfigure(&Settings::default());
@@ -44,7 +44,7 @@ fn a_visible_policy_with_a_higher_threshold() {
 }
 
 #[test]
-fn a_visible_exemption() {
+fn a_visible_exemption_makes_init_warn_of_a_hidden_policy() {
     let site = with_hidden_default(&[("pwdLockout", "FALSE")]);
     front::replace(&mut site.slapd.admin(), &site.reader, &[("pwdPolicySubentry", LAX)]);
     site.play("exemption", |it| {
@@ -54,7 +54,7 @@ fn a_visible_exemption() {
 }
 
 #[test]
-fn an_unused_policy_that_would_write_the_same_lock_and_ignore_it() {
+fn an_unused_policy_that_ignores_locks_does_not_hide_an_early_lockout() {
     with_hidden_default(&[("pwdLockout", "FALSE"), ("pwdMaxFailure", "3")]).play("ignoring", |it| {
         it.init_says = &["no known policy locks accounts"];
         locks_once(it, "EarlyLockout");
@@ -73,7 +73,7 @@ fn status_says_why_soft_lockout_has_no_threshold() {
 }
 
 #[test]
-fn a_second_database() {
+fn a_stricter_hidden_policy_in_a_second_database_is_detected() {
     let strict = format!("cn=strict,{SECOND}");
     let site = with_lax_default(|folder| Settings {
         after_database: format!(
@@ -101,7 +101,7 @@ fn play_remote(name: &'static str, front: Settings, remote: &Site, users: [Strin
 }
 
 #[test]
-fn a_glued_ldap_backend() {
+fn a_stricter_policy_behind_a_glued_ldap_backend_is_detected() {
     let (remote, base) = (Site::start(|_| Settings::default()), format!("ou=remote,{SUFFIX}"));
     front::add(&mut remote.slapd.admin(), &base, &[("objectClass", "organizationalUnit")]);
     let url = remote.slapd.endpoint().url();
@@ -110,7 +110,7 @@ fn a_glued_ldap_backend() {
 }
 
 #[test]
-fn a_meta_backend() {
+fn a_stricter_policy_behind_a_meta_backend_is_detected() {
     let remote = Site::with_second_database("* read");
     let after_database = format!("database meta\nsuffix {SECOND}\nuri {}/{SECOND}", remote.slapd.endpoint().url());
     let global = "moduleload back_ldap\nmoduleload back_meta";
@@ -118,7 +118,7 @@ fn a_meta_backend() {
 }
 
 #[test]
-fn more_policies_than_one_search_returns() {
+fn init_warns_if_there_are_more_policies_than_one_search_returns() {
     let site = Site::start(|_| Settings::default());
     assert_eq!(site.slapd.admin().ask(&request::delete(POLICY)).code(), SUCCESS);
     for number in 0..100 {

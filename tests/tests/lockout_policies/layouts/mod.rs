@@ -1,5 +1,6 @@
-//! Runs `init` against real directories in healthy and faulty layouts, and plays an old password, a reset, and an
-//! unlock. Either the directory's counters confirm what `init` has promised, or the proxy names the gap.
+//! Runs `init` against real directories in healthy and faulty layouts, and simulates an old password, a reset, and an
+//! unlock. Either the directory's failure counts confirm the guarantees that `init` printed, or the proxy reports the
+//! gap.
 
 mod directory_server_389;
 mod false_alarms;
@@ -42,7 +43,7 @@ struct Layout<'a> {
     /// Logins that must not change the result.
     other_logins: Vec<(String, &'static str)>,
     has_soft_lockout: bool,
-    /// That of `lockoutPolicy`.
+    /// The threshold of `lockoutPolicy`, if it is configured.
     lockout_threshold: Option<u32>,
     /// What the report of `init` contains. Without the word `WARN` here, it must have no warning.
     init_says: &'a [&'a str],
@@ -57,7 +58,7 @@ enum Expected {
     Unconfirmed(&'static str),
     /// `/statusz` gives this reason once the users have logged in.
     Reason(&'static str),
-    /// Guesses lock one account. `/statusz` then gives this reason, and they lock no other.
+    /// Guesses lock one account. `/statusz` then gives this reason, and further guesses lock no other account.
     LocksOnce(&'static str),
 }
 
@@ -79,7 +80,7 @@ impl Running {
         wait::until_true(&gauge, PATIENCE, || self.init.get("/metrics").contains(&gauge));
     }
 
-    /// Waits longer than the confirmation of a gap, and then until a survey has ended.
+    /// Waits longer than the proxy needs to confirm a gap, and then until a policy discovery has finished.
     fn assert_stays(&self, reason: &str) {
         sleep(CONFIRMATION_DELAY + SETTLED);
         self.append_to_configuration("sources: [{cidr: 192.0.2.0/24, name: Office}]");
@@ -95,7 +96,7 @@ impl Running {
         }
     }
 
-    /// A changed configuration starts a survey.
+    /// A changed configuration starts a policy discovery.
     fn append_to_configuration(&self, line: &str) {
         self.init.folder.write("bindproxy.yaml", format!("{}\n{line}\n", self.init.read("bindproxy.yaml")));
     }
@@ -172,7 +173,8 @@ impl Layout<'_> {
         assert_eq!(login(&running.init.endpoint(), second, "right"), SUCCESS);
     }
 
-    /// Lasts longer than the confirmation of a gap, and than the first TTL of the cache alone.
+    /// Runs for longer than the proxy needs to confirm a gap, and longer than the first TTL of a cache-only
+    /// configuration.
     fn confirm_guarantees(&self, front: &Endpoint) {
         let directory = self.directory;
         let [phone, locked, reset] = &self.users;

@@ -63,7 +63,7 @@ impl Site {
         add_people(&self.slapd, SECOND)
     }
 
-    /// Plays the ordinary layout after `change`.
+    /// Runs the scenario with the ordinary layout, as modified by `change`.
     pub(super) fn play<'a>(&'a self, name: &'static str, change: impl FnOnce(&mut Layout<'a>)) -> Running {
         let set_password = |dn: &str, password: &str| {
             self.slapd.modify(dn, &[(Change::Replace, "userPassword", &[password.as_bytes()])])
@@ -87,7 +87,7 @@ impl Site {
 }
 
 #[test]
-fn one_database_with_a_root_dn() {
+fn a_root_dn_without_an_entry_is_reported_and_causes_no_extra_searches() {
     let site = Site::start(|_| Settings::default());
     let running = site.play("ordinary", |it| it.arguments = vec![site.slapd.unix().url()]);
     assert!(running.init.ask(&["status"]).contains(&format!("have no visible entry: {ADMIN};")));
@@ -101,18 +101,18 @@ fn one_database_with_a_root_dn() {
 }
 
 #[test]
-fn an_empty_second_database() {
+fn an_empty_second_database_is_safe() {
     Site::with_second_database("* read").play("empty database", |_| {});
 }
 
 #[test]
-fn a_readable_second_database() {
+fn a_readable_second_database_is_safe() {
     let site = Site::with_second_database("* read");
     site.play("readable database", |it| it.users = site.partners());
 }
 
 #[test]
-fn a_hidden_database_outside_of_the_base_dns() {
+fn a_hidden_database_outside_of_the_base_dns_is_safe() {
     let site = Site::with_second_database("* none");
     site.play("excluded database", |it| {
         it.arguments.push(format!("--base-dn={SUFFIX}"));
@@ -121,7 +121,7 @@ fn a_hidden_database_outside_of_the_base_dns() {
 }
 
 #[test]
-fn a_hidden_second_database() {
+fn a_hidden_second_database_is_reported_as_invisible_accounts() {
     let mut site = Site::with_second_database("* none");
     let running = site.play("hidden database", |it| {
         it.users = site.partners();
@@ -142,7 +142,7 @@ fn a_hidden_second_database() {
 }
 
 #[test]
-fn a_second_database_that_denies_searches_with_result_50() {
+fn a_second_database_that_denies_searches_with_50_is_reported_as_invisible_accounts() {
     let site = Site::with_second_database("* auth");
     site.play("denying database", |it| {
         it.users = site.partners();
@@ -152,7 +152,7 @@ fn a_second_database_that_denies_searches_with_result_50() {
 }
 
 #[test]
-fn a_service_account_whose_password_expires_soon() {
+fn a_service_account_password_that_expires_soon_causes_a_warning() {
     let site = Site::start(|_| Settings::default());
     let changed = time_after(-360 * 86_400);
     site.slapd.modify(&site.reader, &[(Change::Replace, "pwdChangedTime", &[changed.as_bytes()])]);
@@ -174,7 +174,7 @@ fn with_remoteauth(backend: &Slapd) -> Site {
 }
 
 #[test]
-fn remoteauth_and_a_response_that_no_rule_matches() {
+fn remoteauth_is_safe_and_a_response_that_no_rule_matches_is_reported() {
     let backend = Slapd::start(&Settings::default());
     let site = with_remoteauth(&backend);
     let running = site.play("remoteauth", |it| it.expected = Expected::Reason("Safe"));

@@ -15,7 +15,7 @@ use super::{Expected, Running, cleartext};
 
 const REFERENCE: &str = "pwdPolicySubentry";
 const OTHER: &str = "cn=other,ou=policies,dc=example,dc=org";
-/// Soft lockout blocks the source long before.
+/// Soft lockout blocks the source long before this many guesses.
 const GUESSES: usize = 100;
 
 /// Names this policy for all accounts except `no-policy`.
@@ -66,7 +66,7 @@ fn a_default_policy_that_never_locks_exempts_no_account_from_the_configured_one(
 }
 
 #[test]
-fn the_configured_policy_stands_in_for_a_hidden_default() {
+fn the_configured_policy_is_used_in_place_of_a_hidden_default() {
     let access = vec![format!("to dn.base={POLICY} by * none"), "to * by * read".to_owned()];
     let site = Site::start(|_| Settings { access, ..Settings::default() });
     add_other_policy(&site, &[("pwdLockout", "FALSE")]);

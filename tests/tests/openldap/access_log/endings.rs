@@ -1,4 +1,4 @@
-//! Operations that the directory does not answer, or not to this client, and what the settings leave out.
+//! Operations whose answer never arrives or never reaches their client, and operations that the settings exclude.
 
 use bindproxy::proxy_protocol::{self, Ends};
 use bindproxy_tests::crowd::{self, log_in};
@@ -66,7 +66,7 @@ fn a_bind_without_an_answer_is_logged_as_cut_off() {
 }
 
 #[test]
-fn operations_that_the_end_of_the_proxy_cuts_off_are_logged() {
+fn operations_cut_off_by_a_proxy_shutdown_are_logged() {
     let slapd = Slapd::start(&Settings::default());
     let (dn, log) = (slapd.add_user("drained", "right"), Log::new());
     let configuration = Configuration::in_front_of(&slapd.endpoint())
@@ -86,7 +86,7 @@ fn operations_that_the_end_of_the_proxy_cuts_off_are_logged() {
 }
 
 #[test]
-fn a_search_that_has_waited_for_an_equal_one_is_logged_once() {
+fn a_search_that_has_waited_for_an_identical_one_is_logged_once() {
     let slapd = Slapd::start(&Settings::default());
     let (dn, log) = (slapd.add_user("waiting", "right"), Log::new());
     let configuration = Configuration::in_front_of(&slapd.endpoint())
@@ -116,7 +116,7 @@ fn a_search_that_has_waited_for_an_equal_one_is_logged_once() {
 }
 
 #[test]
-fn what_the_proxy_refuses_is_logged_with_the_address_from_the_proxy_header() {
+fn a_rejection_by_the_proxy_is_logged_with_the_address_from_the_proxy_header() {
     let (log, address) = (Log::new(), ports::free_address());
     let more = "whenDown: Answer, proxyProtocol: {mode: V2, trustedCIDRs: [127.0.0.0/8]}";
     let configuration = Configuration::in_front_of(&Endpoint::tcp(ports::free_address()))
@@ -141,7 +141,7 @@ fn what_the_proxy_refuses_is_logged_with_the_address_from_the_proxy_header() {
 }
 
 #[test]
-fn a_reload_changes_what_is_logged_of_open_connections() {
+fn a_reload_changes_what_is_logged_for_open_connections() {
     let slapd = Slapd::shared();
     let (dn, log) = (slapd.add_user("access-reloaded", "right"), Log::new());
     let without = Configuration::in_front_of(&slapd.endpoint()).argument("--workers=1");
@@ -161,7 +161,7 @@ fn a_reload_changes_what_is_logged_of_open_connections() {
 }
 
 #[test]
-fn a_looping_device_makes_no_event_of_its_own_even_at_a_locked_account() {
+fn repeated_failed_binds_are_only_summarized_even_for_a_locked_account() {
     let slapd = Slapd::shared();
     let (dn, log) = (slapd.add_user("access-looping", "right"), Log::new());
     let proxy = logging_to(&Configuration::in_front_of(&slapd.endpoint()), &log.file, "OCSF", ALL).start();

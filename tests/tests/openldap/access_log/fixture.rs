@@ -53,7 +53,7 @@ impl Log {
 }
 
 impl Event {
-    /// Returns a field that neither schema knows.
+    /// Returns a field that is defined by neither schema.
     pub(super) fn own(&self, name: &str) -> &Value {
         &self.0.get("unmapped").unwrap_or(&self.0["bindproxy"])[name]
     }

@@ -1,4 +1,4 @@
-//! Plays the example of `docs/access-log.md`, and compares the page with the event and with what `jq` prints.
+//! Runs the example of `docs/access-log.md`, and compares the page with the event and with what `jq` prints.
 
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -18,7 +18,8 @@ fn page() -> String {
     std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/access-log.md")).unwrap()
 }
 
-/// Runs the command below a heading beside the log. Returns what the page shows, and what it prints.
+/// Runs the command below a heading in the folder of the log. Returns the output that the page shows, and the real
+/// output.
 fn shown_and_printed<'a>(page: &'a str, heading: &str, log: &Log) -> (&'a str, String) {
     let section = page.split_once(heading).expect(heading).1;
     let (command, shown) = block(section, "console").strip_prefix("$ ").unwrap().split_once('\n').unwrap();
@@ -63,7 +64,7 @@ fn the_page_shows_real_output() {
 }
 
 #[test]
-fn the_page_finds_the_clients_without_tls_and_those_of_an_account() {
+fn the_commands_of_the_page_find_clients_without_tls_and_the_clients_of_an_account() {
     packages::require(&["/usr/bin/jq"]);
     let slapd = Slapd::start(&Settings::default());
     let ([alice, wiki], log) = (["alice", "wiki"].map(|user| slapd.add_user(user, "right")), Log::new());

@@ -42,7 +42,7 @@ fn search(client: &mut Connection, hundreds: usize) {
 /// Makes a pipe, and opens it for a reader that does not read yet.
 fn stalled_pipe(path: &Path) -> File {
     process::run(Command::new("mkfifo").arg(path));
-    // For writing too, so that this does not wait for the proxy.
+    // Open it for writing too, so that the call does not block until the proxy opens the pipe.
     rustix::fs::openat(CWD, path, OFlags::RDWR | OFlags::CLOEXEC, Mode::empty()).unwrap().into()
 }
 
@@ -58,7 +58,7 @@ fn at_a_full_disk_clients_are_served_and_every_event_is_counted() {
 }
 
 #[test]
-fn a_stalled_reader_holds_up_neither_a_reload_nor_the_end() {
+fn a_stalled_log_reader_delays_neither_a_reload_nor_a_shutdown() {
     let slapd = Slapd::shared();
     let (dn, stalled, log) = (slapd.add_user("access-replaced", "right"), Log::new(), Log::new());
     let _pipe = stalled_pipe(&stalled.file);
@@ -83,7 +83,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_stalled_reader_costs_searches_first_and_bounded_memory() {
+    fn with_a_stalled_log_reader_searches_are_dropped_first_and_memory_stays_bounded() {
         let slapd = Slapd::shared();
         let dn = slapd.add_user("access-stalled", "right");
         let log = Log::new();
@@ -91,7 +91,7 @@ mod slow {
         let proxy = logging_to(&caching(slapd), &log.file, "ECS", ALL).start();
         let mut client = log_in(&proxy.endpoint(), &dn, "right");
         let before = proxy.process().resident_bytes();
-        // A writer that got its turn only after the queue was full would make room in it again.
+        // If the writer thread first ran after the queue was full, it would make room in the queue again.
         search(&mut client, 2);
         wait::until_true("the writer's turn", PATIENCE, || rustix::io::ioctl_fionread(&pipe).unwrap() > 32 * 1024);
         search(&mut client, 128);
@@ -130,7 +130,8 @@ mod slow {
         let script = format!("#!/bin/sh\nexec unshare -m sh -c '{mount} && exec \"$0\" \"$@\"' {binary:?} \"$@\"\n");
         std::fs::create_dir(&disk).unwrap();
         std::fs::write(&log.file, script).unwrap();
-        // Another process writes the program: one that a thread of this test forks meanwhile would keep it busy.
+        // Let another process write the program. If this test did, a child that another thread forks meanwhile would
+        // keep the file busy.
         process::run(Command::new("install").arg(&log.file).arg(&program));
         let file = disk.join("audit.json");
         let proxy = logging_to(&caching(slapd).program(&program), &file, "OCSF", ALL).start();

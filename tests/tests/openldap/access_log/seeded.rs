@@ -1,4 +1,4 @@
-//! Mixed operations from a seed, on own and shared connections and from the search cache.
+//! A seeded mix of operations, on dedicated and shared connections and from the search cache.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use super::fixture::{ALL, Event, Log, Summary, logging_to};
 
 /// Every password, written value, compared value and control contains it.
 const SECRET: &str = "s3cr3t";
-/// Tries to end the string, the object and the line.
+/// Text that tries to break out of the JSON string, the object, and the line.
 const HOSTILE: &str = "\"},\"forged\":1}\n{\"forged\":\"\u{2028}";
 const ESCAPED: &str = r#""},"forged":1}\0a{"forged":"\e2\80\a8"#;
 /// The control of RFC 4528.
@@ -149,7 +149,8 @@ fn secret_filter() -> Vec<u8> {
     ber::constructed(0xA1, &[&substrings, &approximate, &by_oid, &ber::element(0xA9, &any_attribute)])
 }
 
-/// A field that OCSF does not know, or that has another type there, does not survive the way through its type.
+/// A field that OCSF does not define, or defines with another type, does not survive a round trip through the OCSF
+/// type.
 fn assert_fits_schema(Event(event): &Event) {
     let known = match event["class_uid"].as_u64() {
         Some(3001) => from_value::<ocsf_types::AccountChange>(event.clone()).and_then(to_value),
@@ -222,11 +223,11 @@ fn play(format: &str, sharing: &str) {
 }
 
 #[test]
-fn on_own_connections_every_operation_is_logged_once_and_no_secret() {
+fn on_dedicated_connections_every_operation_is_logged_once_without_secrets() {
     play("OCSF", "Off");
 }
 
 #[test]
-fn on_shared_connections_every_operation_is_logged_once_and_no_secret() {
+fn on_shared_connections_every_operation_is_logged_once_without_secrets() {
     play("ECS", "SameCredentials");
 }

@@ -41,7 +41,7 @@ fn a_flush_reports_only_the_block_that_it_ended() {
 }
 
 #[test]
-fn a_flush_admits_to_a_block_whose_user_it_cannot_name() {
+fn a_flush_reports_an_ended_block_even_if_it_cannot_name_the_user() {
     let mut site = Site::start(&Settings::default());
     let files = Scratch::new("blocks");
     let key = files.write("hash.key", "0123456789abcdef0123456789ABCDEF");

@@ -15,7 +15,7 @@ use super::host::Host;
 use super::page::Section;
 
 #[test]
-fn the_procedures_work_with_the_files_of_init() {
+fn the_procedures_work_with_the_files_that_init_writes() {
     let site = Site::start(&Settings::default());
     follow_all(Host::after_init(&site.slapd), &site, "alice");
 

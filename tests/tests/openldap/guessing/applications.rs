@@ -1,4 +1,5 @@
-//! Applications that are named by their listeners. A listener without a name shows what the same binds do by address.
+//! Named applications that are identified by their listeners. An unnamed listener shows, for comparison, how the same
+//! binds are counted by address.
 
 use std::process::Command;
 use std::thread::sleep;
@@ -20,7 +21,7 @@ use serde_json::json;
 use crate::elsewhere::two_members;
 use crate::every_directory::pasted_names::run;
 
-/// Adds a listener for each of these applications. That of [`Proxy::endpoint`] belongs to none.
+/// Adds a listener for each of these applications. The listener of [`Proxy::endpoint`] belongs to no application.
 fn naming<const N: usize>(mut configuration: Configuration, names: [&str; N]) -> (Configuration, [Endpoint; N]) {
     let addresses = names.map(|_| ports::free_address());
     for (name, address) in names.iter().zip(addresses) {
@@ -35,7 +36,7 @@ fn sentence(proxy: &Proxy, dn: &str) -> String {
 }
 
 #[test]
-fn sixteen_pods_get_26_passwords_checked_and_the_wiki_works() {
+fn sixteen_pods_of_one_application_get_26_passwords_checked_and_another_one_still_works() {
     let site = Site::start(&Settings::default());
     let (configuration, [webmail, wiki]) = naming(site.soft_lockout(""), ["Webmail", "Wiki"]);
     let proxy = start(&configuration);
@@ -52,12 +53,13 @@ fn sixteen_pods_get_26_passwords_checked_and_the_wiki_works() {
 }
 
 #[test]
-fn three_typing_errors_over_several_pods_leave_the_last_attempt_to_the_owner() {
+fn three_typos_over_several_pods_leave_the_last_attempt_to_the_user() {
     let site = Site::start(&Settings::default());
     let (configuration, [webmail]) = naming(site.soft_lockout(""), ["Webmail"]);
     let proxy = start(&configuration);
     let unnamed = proxy.endpoint();
-    // All the ways in which three binds can be spread over pods. By address, a new pod takes the last attempt.
+    // All the ways in which three binds can be spread over pods. If sources are addresses, a new pod uses the last
+    // attempt.
     let spreads = [([0, 0, 0], 0), ([0, 1, 0], 0), ([0, 1, 1], 0), ([0, 0, 1], 49), ([0, 1, 2], 49)];
     let mut owners = Vec::new();
     for (pods, by_address) in spreads {
@@ -97,7 +99,7 @@ fn two_applications_at_one_address_are_told_apart() {
 }
 
 #[test]
-fn one_phone_through_16_pods_and_two_members_is_one_row() {
+fn one_phone_through_16_pods_and_two_members_is_reported_in_one_row() {
     let site = Site::start(&Settings::default());
     let dn = site.add_account("alice");
     let files = Scratch::new("members");
@@ -119,7 +121,7 @@ fn one_phone_through_16_pods_and_two_members_is_one_row() {
 }
 
 #[test]
-fn without_a_name_one_phone_through_12_pods_is_one_device_and_one_row() {
+fn without_a_named_application_one_phone_through_12_pods_is_one_device_and_one_row() {
     let site = Site::start(&Settings::default());
     let address = ports::free_address();
     let configuration = site
@@ -194,7 +196,7 @@ fn many_listeners_give_no_more_guesses_than_many_addresses() {
 }
 
 #[test]
-fn a_reload_names_open_connections_and_a_new_name_lifts_a_stop_for_a_few_guesses() {
+fn a_reload_names_open_connections_and_a_new_name_lifts_a_block_for_a_few_guesses() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -207,7 +209,7 @@ fn a_reload_names_open_connections_and_a_new_name_lifts_a_stop_for_a_few_guesses
         proxy.reconfigure(&site.soft_lockout("").section("applications", &applications));
         wait::until_true("the open connection to get the name", PATIENCE, || kept.bind(&dn, RIGHT) == 0);
         assert!(ask(&proxy, &dn).1["stop"].is_null());
-        // The login has emptied the directory's counter, so two more are forwarded.
+        // The login has reset the directory's failure count, so two more guesses are forwarded.
         for number in 0..5 {
             assert_eq!(kept.bind(&dn, format!("{name}-{number}")), 49);
         }

@@ -1,5 +1,5 @@
-//! Where nobody is stopped, the good password waits for nothing. So a crowd of guesses must not queue, or it would
-//! overtake them.
+//! For an account that never blocks a source, the known-good password does not wait. So a burst of guesses must not
+//! queue, or that password would overtake them.
 
 use bindproxy_tests::guessing::{OWNER, RIGHT, Site, login_from, start};
 use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
@@ -25,19 +25,19 @@ fn site_with_hidden_account() -> (Site, Proxy, String) {
 }
 
 #[test]
-fn the_last_of_300_binds_meets_the_lock_of_an_account_that_the_reader_cannot_see() {
+fn the_last_of_300_binds_finds_an_account_locked_that_the_service_account_cannot_see() {
     let (site, proxy, dn) = site_with_hidden_account();
     assert_eq!((right_password_after(299, &proxy, &dn), site.slapd.locked(&dn)), (49, true));
 }
 
 #[test]
-fn twenty_wrong_passwords_at_once_do_not_lock_it() {
+fn twenty_incorrect_passwords_at_once_do_not_lock_a_hidden_account() {
     let (site, proxy, dn) = site_with_hidden_account();
     assert_eq!((right_password_after(20, &proxy, &dn), site.slapd.locked(&dn)), (0, false));
 }
 
 #[test]
-fn nor_do_they_lock_an_account_while_the_reader_account_is_refused() {
+fn twenty_incorrect_passwords_do_not_lock_an_account_while_the_service_account_fails() {
     let site = Site::start(&Settings::default());
     let files = Scratch::new("reader");
     let reader = format!("bindDN: '{}', passwordFile: {}", Slapd::dn("gone"), files.write("password", "x").display());
@@ -63,7 +63,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn the_last_of_300_binds_meets_the_lock_of_a_password_backend() {
+    fn the_last_of_300_binds_finds_the_account_locked_by_its_password_backend() {
         let (files, mut failures) = (Scratch::new("saslauthd"), 0);
         saslauthd::start(&files.join("mux"), move |password| {
             let is_accepted = failures < 5 && password == RIGHT.as_bytes();

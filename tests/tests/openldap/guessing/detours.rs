@@ -1,5 +1,5 @@
-//! The limit belongs to the account: other members, other spellings of the name, the status page and a flood of other
-//! names give a guesser nothing.
+//! The guess limit applies per account. An attacker gains nothing from other members, other spellings of the name, the
+//! status page, or a flood of other names.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -31,7 +31,7 @@ fn three_members_count_the_guesses_together() {
     let dn = site.add_known_account("alice", &fronts[0]);
     wait_until_heard();
 
-    // The first 36 are 12 for each member, which would not stop him at one that counted by itself.
+    // The first 36 guesses are 12 per member, which would not block the attacker if each member counted separately.
     for numbers in [0..36, 36..GUESSES] {
         numbers.for_each(|number| guess(&fronts[number % 3], &dn, number..number + 1));
         wait_until_heard();
@@ -59,9 +59,9 @@ fn spellings(user: &str) -> Vec<String> {
     spellings
 }
 
-/// An account's record keeps only 32 names. The last spellings are used for no guess.
+/// An account's record keeps only 32 names. The last spellings are not used for any guess.
 #[test]
-fn all_spellings_of_a_name_have_one_limit() {
+fn all_spellings_of_a_name_share_one_guess_limit() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -79,7 +79,7 @@ fn all_spellings_of_a_name_have_one_limit() {
 }
 
 #[test]
-fn the_login_of_the_status_page_has_the_same_limit() {
+fn the_login_of_the_status_page_has_the_same_guess_limit() {
     let site = Site::start(&Settings::default());
     let address = ports::free_address();
     let page = format!("address: '{address}', login: {{viewers: '(uid=alice)'}}");
@@ -113,7 +113,7 @@ fn the_login_of_the_status_page_has_the_same_limit() {
 }
 
 #[test]
-fn a_flood_of_other_names_displaces_neither_the_count_nor_the_stop() {
+fn a_flood_of_other_names_evicts_neither_the_guess_count_nor_the_block() {
     const NAMES: usize = 500;
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout("").section("cache", "maxEntries: 50, firstTTLSeconds: 900"));

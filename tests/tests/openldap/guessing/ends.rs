@@ -1,4 +1,4 @@
-//! What ends a stop, and what does not. `every_directory` has the flush, and the change at the directory.
+//! What ends a block, and what does not. `every_directory` covers the flush, and a password change at the directory.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use crate::every_directory::pasted_names::run;
 
 #[test]
-fn the_stop_ends_when_the_lock_would_have_ended() {
+fn the_block_ends_when_the_lockout_would_have_ended() {
     let site = Site::start(&Settings::default());
     site.set_policy(&[("pwdLockoutDuration", "4")]);
     let proxy = start(&site.soft_lockout(""));
@@ -20,7 +20,7 @@ fn the_stop_ends_when_the_lock_would_have_ended() {
 }
 
 #[test]
-fn a_change_of_the_password_through_the_proxy_ends_the_stop_at_the_next_read() {
+fn a_password_change_through_the_proxy_ends_the_block_at_the_next_read() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -35,7 +35,7 @@ fn a_change_of_the_password_through_the_proxy_ends_the_stop_at_the_next_read() {
 }
 
 #[test]
-fn a_reload_without_a_limit_frees_everybody() {
+fn a_reload_that_removes_the_guess_limit_ends_all_blocks() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout("extraGuesses: 0"));
     let front = proxy.endpoint();
@@ -51,7 +51,7 @@ fn a_reload_without_a_limit_frees_everybody() {
 }
 
 #[test]
-fn a_flush_gives_the_guesser_one_more_allowance_and_a_flush_of_all_gives_none() {
+fn a_flush_of_the_name_renews_the_guess_limit_once_and_a_flush_of_all_does_not() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();

@@ -17,7 +17,8 @@ use bindproxy_tests::wait::{self, PATIENCE};
 
 use super::overtaking::{guesses_and_the_right_password, send_at_once};
 
-/// Lets these users log in at a proxy with the cache alone. Returns a configuration with its state and the soft lockout.
+/// Logs these users in at a cache-only proxy. Returns a configuration with that proxy's state file, and with soft
+/// lockout.
 fn moved_up(site: &Site, directory: &Endpoint, users: &[&str], files: &Scratch) -> Configuration {
     let key = files.write("key", new_hash_key());
     let cache_alone = Configuration::in_front_of(directory)
@@ -58,7 +59,7 @@ fn unprotected_guesses(proxy: &Proxy) -> f64 {
 }
 
 #[test]
-fn sixty_guesses_after_a_restart_lock_nobody_at_a_directory_that_is_far_away() {
+fn sixty_guesses_after_a_restart_lock_no_account_at_a_distant_directory() {
     let site = Site::start(&Settings::default());
     let files = Scratch::new("moved-up");
     let link = link_to(&site, 100);
@@ -75,7 +76,7 @@ fn reads_alice_or_bob(request: &Request) -> bool {
 }
 
 #[test]
-fn while_reads_hang_she_gets_past_a_few_guesses_and_a_burst_meets_the_lock() {
+fn while_reads_hang_the_user_logs_in_after_a_few_guesses_but_a_burst_locks_the_account() {
     let site = Site::start(&Settings::default());
     let files = Scratch::new("moved-up");
     let held = Hold::new(reads_alice_or_bob);
@@ -102,7 +103,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn her_password_does_not_overtake_the_guesses_before_it() {
+    fn the_users_password_does_not_overtake_earlier_guesses() {
         let site = Site::start(&Settings::default());
         let files = Scratch::new("moved-up");
         let link = link_to(&site, 20);
@@ -121,7 +122,7 @@ mod slow {
     /// A name without an account is read again after a minute.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn an_account_is_protected_after_the_access_rule_that_hid_it_is_mended() {
+    fn an_account_is_protected_after_the_access_rule_that_hid_it_is_fixed() {
         // Without the right to disclose it, slapd denies that the entry exists.
         let hidden = format!("to dn.base={} by anonymous =x by * none", Slapd::dn("alice"));
         let settings = Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() };

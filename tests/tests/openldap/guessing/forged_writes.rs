@@ -1,5 +1,5 @@
-//! A write that only seems to succeed gives a guesser nothing. Neither does a real unlock, because the proxy cannot tell
-//! the two apart.
+//! An attacker gains nothing from a write that only seems to succeed. The same holds for a real unlock, because the
+//! proxy cannot tell the two apart.
 
 use bindproxy_tests::guessing::{GUESSER, GUESSES, OWNER, RIGHT, Site, assert_stopped, guess, login_from, start};
 use bindproxy_tests::ldap::Endpoint;
@@ -60,7 +60,7 @@ const WRITES: [(&str, Write); 5] = [
     ("real", |_, front, user| assert_eq!(crowd::log_in(front, ADMIN, ADMIN_PASSWORD).ask(&unlock(user)).code(), 0)),
 ];
 
-/// Starts a site at which the reader cannot see the accounts whose names begin with `hidden`.
+/// Starts a site at which the service account cannot see the accounts whose names begin with `hidden`.
 fn site() -> Site {
     let access = vec![
         format!("to dn.subtree={BOOK} by users write"),
@@ -73,7 +73,7 @@ fn site() -> Site {
     site
 }
 
-/// Writes before every second guess, so that the count before a prevented lock would never add up.
+/// Writes before every second guess. If a write reset the count, it would never reach a prevented lockout.
 fn guess_and_write(slapd: &Slapd, front: &Endpoint, user: &str, guesses: usize, write: Write) {
     for first in (0..guesses).step_by(2) {
         guess(front, &Slapd::dn(user), first..first + 2);
@@ -82,7 +82,7 @@ fn guess_and_write(slapd: &Slapd, front: &Endpoint, user: &str, guesses: usize, 
 }
 
 #[test]
-fn no_write_renews_the_allowance_or_ends_a_stop() {
+fn no_write_renews_the_guess_limit_or_ends_a_block() {
     let site = site();
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -99,7 +99,7 @@ fn no_write_renews_the_allowance_or_ends_a_stop() {
 }
 
 #[test]
-fn a_stop_needs_a_flush_after_an_unlock() {
+fn after_an_unlock_a_block_lasts_until_a_flush() {
     let site = site();
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -113,7 +113,7 @@ fn a_stop_needs_a_flush_after_an_unlock() {
 }
 
 #[test]
-fn no_write_gives_an_attempt_to_an_account_that_the_reader_cannot_see_and_a_flush_does() {
+fn only_a_flush_and_no_write_gives_a_hidden_account_another_attempt() {
     let site = site();
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();

@@ -1,4 +1,5 @@
-//! How many passwords are checked, who is stopped then, and what a stopped source costs the directory.
+//! How many passwords are checked, which sources are then blocked, and what load a blocked source puts on the
+//! directory.
 
 use std::net::Ipv4Addr;
 use std::thread;
@@ -21,9 +22,9 @@ fn one_address_gets_26_passwords_checked() {
     assert_stopped(&site.slapd, GUESSER, &front, &too_late);
 }
 
-/// A phone that polls would otherwise give the guesser a new allowance every minute.
+/// Otherwise, a phone that polls would renew the attacker's guess limit every minute.
 #[test]
-fn logins_of_the_owner_do_not_renew_the_extra_guesses() {
+fn logins_of_the_user_do_not_renew_the_extra_guesses() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -36,7 +37,7 @@ fn logins_of_the_owner_do_not_renew_the_extra_guesses() {
 }
 
 #[test]
-fn guesses_from_many_addresses_stop_everybody_at_the_proxy_and_nobody_at_the_directory() {
+fn guesses_from_many_addresses_block_all_sources_but_do_not_lock_the_account() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -54,7 +55,7 @@ fn guesses_from_many_addresses_stop_everybody_at_the_proxy_and_nobody_at_the_dir
 }
 
 #[test]
-fn without_extra_guesses_everybody_is_stopped_one_failure_after_the_directory_would_have_locked() {
+fn without_extra_guesses_all_sources_are_blocked_one_failure_after_the_threshold() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout("extraGuesses: 0"));
     let front = proxy.endpoint();
@@ -68,7 +69,7 @@ fn without_extra_guesses_everybody_is_stopped_one_failure_after_the_directory_wo
 }
 
 #[test]
-fn ten_thousand_binds_of_a_stopped_source_cost_the_directory_one_read_in_check_seconds() {
+fn ten_thousand_binds_of_a_blocked_source_cause_one_read_per_check_seconds() {
     const CHECK_SECONDS: u64 = 2;
     const CONNECTIONS: usize = 4;
     const BINDS: usize = 10_000;

@@ -1,4 +1,4 @@
-//! The limit on guessing (`softLockout.extraGuesses`), at a slapd that locks at the fifth failure.
+//! The guess limit (`softLockout.extraGuesses`), at a slapd that locks at the fifth failure.
 //!
 //! A password is *checked* if it would have logged in, had it been the right one. So each test sends wrong passwords, and
 //! then the right one.

@@ -1,16 +1,17 @@
-//! Many wrong passwords that are no attack, or that would not lock the account directly, stop nobody.
+//! Many incorrect passwords block no source if they are not an attack, or if they would not lock the account without
+//! the proxy.
 //!
-//! All of them come from the address at which the owner logs in, as they do behind a mail server.
+//! All of them come from the address from which the user logs in, as they do behind a mail server.
 
 use bindproxy_tests::guessing::{GUESSER, RIGHT, Site, guess, login_from, start, try_twice};
 use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::{SUFFIX, Settings};
 
-/// With this, a single prevented lock would stop everybody.
+/// With this setting, a single prevented lockout would block all sources.
 const STRICTEST: &str = "extraGuesses: 0";
 
 #[test]
-fn twenty_devices_with_an_old_token_each_stop_nobody() {
+fn twenty_devices_with_an_old_token_each_cause_no_block() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -25,7 +26,7 @@ fn twenty_devices_with_an_old_token_each_stop_nobody() {
 }
 
 #[test]
-fn one_time_codes_with_some_typing_errors_stop_nobody() {
+fn one_time_codes_with_some_typos_cause_no_block() {
     // The secret and its codes are from RFC 4226 appendix D.
     const SECRET: &[u8] = b"12345678901234567890";
     const CODES: [u32; 10] = [755_224, 287_082, 359_152, 969_429, 338_314, 254_676, 287_922, 162_583, 399_871, 520_489];
@@ -56,7 +57,7 @@ fn one_time_codes_with_some_typing_errors_stop_nobody() {
 }
 
 #[test]
-fn four_guesses_between_each_two_logins_stop_nobody_even_if_the_logins_bypass_the_proxy() {
+fn four_guesses_between_logins_cause_no_block_even_if_the_logins_bypass_the_proxy() {
     let site = Site::start(&Settings::default());
     for (setting, fields, guesses) in [("default", "", 64), ("strictest", STRICTEST, 16)] {
         let proxy = start(&site.soft_lockout(fields));

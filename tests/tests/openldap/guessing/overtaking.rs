@@ -11,7 +11,8 @@ use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{ports, request};
 
-/// Opens a connection from the guesser's address for each password, and then sends all binds without waiting for an answer.
+/// Opens a connection from the attacker's address for each password, and then sends all binds without waiting for an
+/// answer.
 pub(super) fn send_at_once(proxy: &Proxy, dn: &str, passwords: &[String]) -> Vec<Connection> {
     let accepted = || proxy.metric("bindproxy_connections_accepted_total", &[]);
     let before = accepted();
@@ -30,7 +31,7 @@ pub(super) fn guesses_and_the_right_password(guesses: usize) -> Vec<String> {
 }
 
 #[test]
-fn the_last_of_600_binds_at_once_does_not_log_in() {
+fn the_correct_password_sent_last_of_600_concurrent_binds_does_not_log_in() {
     let site = Site::start(&Settings::default());
     // The connections are spread evenly, so the worker that gets the right password has some 300 guesses before it.
     let proxy = start(&site.soft_lockout("").argument("--workers=2"));
@@ -45,7 +46,7 @@ fn the_last_of_600_binds_at_once_does_not_log_in() {
 }
 
 #[test]
-fn a_listener_in_shadow_mode_neither_waits_nor_stops() {
+fn a_listener_in_shadow_mode_neither_waits_nor_blocks() {
     let site = Site::start(&Settings::default());
     let held = Hold::new(|request| request.login().is_some_and(|(_, password)| password.starts_with("guess")));
     let directory = Front::before(site.slapd.endpoint(), held.clone());

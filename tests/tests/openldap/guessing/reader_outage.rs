@@ -1,4 +1,5 @@
-//! The reader account is locked for a while. That neither keeps an owner out, nor leaves her account lockable afterwards.
+//! The service account is locked for a while. That neither keeps a user out, nor leaves the user's account unprotected
+//! afterwards.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -48,7 +49,7 @@ impl Outage {
         Self { proxy: start(&configuration), site, alice, _files: files }
     }
 
-    /// The restart ends the connections on which the reader account has logged in before.
+    /// The restart ends the connections on which the service account has logged in before.
     fn begin(&mut self) {
         let reader = Slapd::dn("reader");
         front::replace(&mut self.site.slapd.admin(), &reader, &[("pwdAccountLockedTime", "000001010000Z")]);
@@ -78,7 +79,7 @@ impl Outage {
 }
 
 #[test]
-fn a_reset_through_the_proxy_lets_her_in() {
+fn a_reset_through_the_proxy_lets_the_user_in() {
     let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     assert_eq!(outage.login(RIGHT), 0);
     outage.begin();
@@ -89,7 +90,7 @@ fn a_reset_through_the_proxy_lets_her_in() {
 }
 
 #[test]
-fn explain_advises_the_flush_that_lets_her_in_after_a_reset_elsewhere() {
+fn explain_advises_the_flush_that_lets_the_user_in_after_a_reset_elsewhere() {
     let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     assert_eq!(outage.login(RIGHT), 0);
     outage.begin();
@@ -107,7 +108,7 @@ fn explain_advises_the_flush_that_lets_her_in_after_a_reset_elsewhere() {
 }
 
 #[test]
-fn a_reset_ends_no_stop_and_explain_tells_of_it() {
+fn a_reset_does_not_end_a_block_and_explain_reports_the_block() {
     let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     assert_eq!(outage.login(RIGHT), 0);
     guess(&outage.proxy.endpoint(), &outage.alice, 0..30);
@@ -119,7 +120,7 @@ fn a_reset_ends_no_stop_and_explain_tells_of_it() {
 }
 
 #[test]
-fn repeated_unlocks_and_an_old_phone_do_not_lock_her() {
+fn repeated_unlocks_and_a_phone_with_an_old_password_do_not_lock_the_account() {
     let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     assert_eq!(outage.login(RIGHT), 0);
     outage.begin();
@@ -132,7 +133,7 @@ fn repeated_unlocks_and_an_old_phone_do_not_lock_her() {
 }
 
 #[test]
-fn the_last_of_300_binds_meets_the_lock_while_the_outage_lasts() {
+fn the_last_of_300_binds_finds_the_account_locked_during_the_outage() {
     let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     outage.begin();
     assert_eq!(outage.login(RIGHT), 0);
@@ -156,7 +157,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_first_login_during_the_outage_leaves_her_protected() {
+    fn a_first_login_during_the_outage_leaves_the_account_protected() {
         let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
         outage.begin();
         assert_eq!(outage.login(RIGHT), 0);
@@ -166,7 +167,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_read_that_fails_before_the_policies_are_known_leaves_her_protected() {
+    fn a_read_that_fails_before_the_policies_are_known_leaves_the_account_protected() {
         let mut outage = Outage::prepare(None);
         assert_eq!([RIGHT, "typing error"].map(|password| outage.login(password)), [0, 49]);
         outage.begin();

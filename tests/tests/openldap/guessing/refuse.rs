@@ -1,5 +1,6 @@
-//! A rule that refuses wrong passwords untried, and forwards the good one, would check passwords without any count. So
-//! `spraying: Refuse` and `unresolvedNames: Refuse` leave out the names that have logged in.
+//! A rule that rejects incorrect passwords without trying them, but forwards the known-good one, would let an attacker
+//! check passwords without any limit. So `spraying: Refuse` and `unresolvedNames: Refuse` do not apply to names that
+//! have logged in.
 
 use bindproxy_tests::guessing::{GUESSER, GUESSES, OWNER, RIGHT, Site, guess, login_from, start};
 use bindproxy_tests::ldap::{Endpoint, Frame};
@@ -8,7 +9,7 @@ use bindproxy_tests::request::{self, PASSWORD_POLICY};
 use bindproxy_tests::slapd::{Settings, Slapd};
 
 const REFUSE: &str = "mode: Refuse";
-/// Fewer than elsewhere, because each takes eleven binds.
+/// Fewer guesses than in other tests, because each takes eleven binds.
 const SPRAYED_GUESSES: usize = 40;
 
 /// Tries a password for ten invented names, which makes it a sprayed one, and then for `dn`. Returns the last answer.
@@ -39,7 +40,7 @@ fn without_soft_lockout(site: &Site) -> Configuration {
 }
 
 #[test]
-fn sprayed_guesses_lock_an_account_that_has_logged_in_as_they_do_directly() {
+fn sprayed_guesses_lock_an_account_that_has_logged_in_as_they_do_without_the_proxy() {
     let site = Site::start(&Settings::default());
     let proxy = without_soft_lockout(&site).section("spraying", REFUSE).start();
     let dn = sprayed_passwords_do_not_log_in(&site, &proxy.endpoint());
@@ -55,8 +56,8 @@ fn sprayed_guesses_count_towards_the_limit_of_the_soft_lockout() {
     assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0);
 }
 
-/// slapd tells of the lock whatever the password is. If only the right password got that answer, the lock would not keep
-/// the guesser from finding it.
+/// slapd reports the lockout whatever the password is. If only the correct password got that answer, the lockout would
+/// not keep an attacker from finding it.
 #[test]
 fn at_a_locked_account_a_sprayed_right_password_gets_the_same_answer_as_a_wrong_one() {
     let site = Site::start(&Settings { shows_lockout: true, ..Settings::default() });
@@ -77,7 +78,7 @@ fn at_a_locked_account_a_sprayed_right_password_gets_the_same_answer_as_a_wrong_
 }
 
 #[test]
-fn guesses_at_an_unresolved_name_that_has_logged_in_reach_the_directory_in_the_end() {
+fn guesses_at_an_unresolved_name_that_has_logged_in_eventually_reach_the_directory() {
     let hidden = format!("to dn.base={} by anonymous auth by * none", Slapd::dn("hidden"));
     let settings = Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() };
     let site = Site::start(&settings);

@@ -1,4 +1,4 @@
-//! The count of guesses and the stop outlive a restart with a state file, and a rotation of the hashing key.
+//! The guess count and the block survive a restart with a state file, and a rotation of the hashing key.
 
 use bindproxy_tests::guessing::{GUESSER, GUESSES, OWNER, RIGHT, Site, assert_stopped, guess, login_from, start};
 use bindproxy_tests::lab::credentials::new_hash_key;
@@ -50,7 +50,7 @@ fn a_rotation_of_the_hashing_key_gives_no_new_guesses() {
     guess(&front, &counted, 0..15);
     guess(&front, &stopped, 0..GUESSES);
     guess(&front, &idle, 0..GUESSES);
-    // The owner's login makes her password good under the present key, so nothing but the stop can keep it out.
+    // The user's login makes the password known-good under the current key, so only the block can reject it.
     let only_the_owner_logs_in = |dn: &str| {
         assert_stopped(&site.slapd, GUESSER, &front, dn);
         assert_eq!(login_from(OWNER, &front, dn, RIGHT), 0, "{dn}");

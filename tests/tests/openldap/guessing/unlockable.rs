@@ -1,5 +1,5 @@
-//! Where the directory may never lock, a stranger must not halt an application by typing the name of its account. So
-//! nobody is stopped there. The proxy stops holding back instead, and the directory decides.
+//! If the directory may never lock an account, an attacker must not be able to halt an application by guessing at that
+//! account. So no source is blocked for it. Instead, the proxy stops throttling, and the directory decides.
 
 use std::net::Ipv4Addr;
 
@@ -11,10 +11,10 @@ use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, SUFFIX, Settings};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 pub(super) const WRITTEN_POLICY: &str = "maxFailures: 5, windowSeconds: 0, lockoutSeconds: 1800";
-/// The most passwords that the proxy answers by itself: four until the directory would have locked, and half of the extra
-/// guesses.
+/// The maximum number of passwords that the proxy throttles: four until the directory would have locked, and half of
+/// the extra guesses.
 const HELD_BACK: usize = 24;
-/// The guesses that remain of 100 after those, and after the two of the budget.
+/// How many of 100 guesses remain after the throttled ones and the two of the failure budget.
 const UNPROTECTED: f64 = 74.0;
 
 /// Starts a site with a policy that never locks, and returns the DN of that policy too.
@@ -35,8 +35,8 @@ pub(super) fn exempt(site: &Site, dn: &str, policy: &str) {
     site.slapd.modify(dn, &[(Change::Add, "pwdPolicySubentry", &[policy.as_bytes()])]);
 }
 
-/// Guesses from one address and then from many, and lets the service log in from the guesser's before and after each.
-/// Returns how many of the guesses have not reached the directory.
+/// Guesses from one address and then from many. Before and after each round, the service logs in from the attacker's
+/// address. Returns how many of the guesses did not reach the directory.
 fn guesses_do_not_stop(site: &Site, front: &Endpoint, name: &str, password: &str) -> usize {
     const EACH: u8 = 50;
     assert_eq!(login_from(GUESSER, front, name, password), 0);
@@ -52,7 +52,7 @@ fn guesses_do_not_stop(site: &Site, front: &Endpoint, name: &str, password: &str
 }
 
 #[test]
-fn guesses_never_stop_the_root_dn() {
+fn guesses_never_block_the_root_dn() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     assert_eq!(guesses_do_not_stop(&site, &proxy.endpoint(), ADMIN, ADMIN_PASSWORD), HELD_BACK);
@@ -61,7 +61,7 @@ fn guesses_never_stop_the_root_dn() {
 }
 
 #[test]
-fn guesses_never_stop_an_exempt_account() {
+fn guesses_never_block_an_exempt_account() {
     let (site, policy) = site_with_exemption(&Settings::default());
     let written = site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY);
     let cases = [("plain", site.soft_lockout(""), 0, 0.0), ("written", written, HELD_BACK, UNPROTECTED)];
@@ -75,9 +75,10 @@ fn guesses_never_stop_an_exempt_account() {
     }
 }
 
-/// Its password may be checked by a backend that locks, as with `{SASL}`, and the written policy is that backend's.
+/// The account's password may be checked by a backend that locks, as with `{SASL}`, and the configured policy describes
+/// that backend.
 #[test]
-fn an_exempt_account_has_the_budget_of_a_written_policy() {
+fn an_exempt_account_has_the_failure_budget_of_the_configured_policy() {
     let (site, policy) = site_with_exemption(&Settings::default());
     let dn = site.add_account("service");
     exempt(&site, &dn, &policy);
@@ -88,7 +89,7 @@ fn an_exempt_account_has_the_budget_of_a_written_policy() {
 }
 
 #[test]
-fn exempting_an_account_ends_its_stop() {
+fn exempting_an_account_ends_its_block() {
     let (site, policy) = site_with_exemption(&Settings::default());
     let written = site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY);
     let proxies = [start(&site.soft_lockout("")), start(&written)];
@@ -105,9 +106,9 @@ fn exempting_an_account_ends_its_stop() {
     }
 }
 
-/// That is no exemption of one account, so the written policy is believed.
+/// Such a default policy does not exempt an individual account, so the configured policy applies.
 #[test]
-fn a_default_policy_that_never_locks_leaves_the_limit_of_a_written_one() {
+fn a_default_policy_that_never_locks_keeps_the_guess_limit_of_the_configured_policy() {
     let site = Site::start(&Settings::default());
     site.set_policy(&[("pwdLockout", "FALSE")]);
     let proxy = start(&site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY));

@@ -40,7 +40,7 @@ fn a_truncated_invitation_is_rejected_wherever_it_ends() {
 }
 
 #[test]
-fn other_data_is_rejected() {
+fn data_that_is_not_an_invitation_is_rejected() {
     let whole = invitation();
     assert_rejected(&[&whole[..], &whole].concat(), "followed by other data");
     assert_rejected(&[b"Welcome to this host!\n", &whole[..]].concat(), "damaged");

@@ -17,7 +17,7 @@ fn is_forwarded(host: &Host, slapd: &Slapd, dn: &str) -> bool {
 }
 
 #[test]
-fn every_member_follows_it_even_after_a_restart_and_while_a_reload_is_rejected() {
+fn every_member_applies_a_bypass_even_after_a_restart_or_a_rejected_reload() {
     let slapd = Slapd::start(&Settings::default());
     // The bypass locks Alice's account, and a locked account is handled differently.
     let [alice, bob] = ["alice", "bob"].map(|name| slapd.add_user(name, "right"));
@@ -55,7 +55,7 @@ fn every_member_follows_it_even_after_a_restart_and_while_a_reload_is_rejected()
 }
 
 #[test]
-fn a_standalone_proxy_keeps_it_across_a_restart_and_then_protects_by_itself() {
+fn a_standalone_proxy_keeps_a_bypass_across_a_restart_and_protects_again_when_it_expires() {
     let slapd = Slapd::start(&Settings::default());
     let alice = slapd.add_user("alice", "right");
     let host = Host::in_front_of(&slapd, "");

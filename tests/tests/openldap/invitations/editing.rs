@@ -29,7 +29,7 @@ fn try_invite(first: &Host, second: &Host) -> (i32, String) {
 }
 
 #[test]
-fn every_notation_gets_the_section_and_a_hashing_key_and_loses_no_character() {
+fn invite_adds_the_section_and_a_hashing_key_in_every_yaml_style_and_loses_no_text() {
     let json = r#"{"listeners": [{"name": "a", "address": "127.0.0.1:3389"}], "upstreams": [{"name": "b", "host": "localhost"}]"#;
     let indented: String = BLOCK.lines().map(|line| format!("    {line}\n")).collect();
     for text in [
@@ -69,14 +69,14 @@ fn every_notation_gets_the_section_and_a_hashing_key_and_loses_no_character() {
 }
 
 #[test]
-fn a_null_is_replaced() {
+fn invite_replaces_a_null_value() {
     let first = with(format!("{BLOCK}cluster: ~  # later\ncache:\n  keyFile: null\n"));
     first.invite(&Host::empty());
     assert!(first.config().cluster.is_some() && first.read(FILE).contains("  # later\n"));
 }
 
 #[test]
-fn utf_16_stays_utf_16() {
+fn a_utf_16_file_stays_utf_16() {
     let encode = |text: &str| -> Vec<u8> { text.encode_utf16().flat_map(u16::to_le_bytes).collect() };
     let original = encode(&format!("\u{feff}{}", BLOCK.replace('\n', "\r\n")));
     let first = with(&original);
@@ -88,7 +88,7 @@ fn utf_16_stays_utf_16() {
 }
 
 #[test]
-fn a_link_an_owner_and_a_mode_are_kept_and_the_key_of_the_authority_is_not() {
+fn invite_keeps_the_symlink_owner_and_mode_and_does_not_store_the_ca_key() {
     let first = Host::empty();
     let elsewhere = Scratch::new("elsewhere");
     let target = elsewhere.write("real.yaml", BLOCK);
@@ -110,7 +110,7 @@ fn a_link_an_owner_and_a_mode_are_kept_and_the_key_of_the_authority_is_not() {
 }
 
 #[test]
-fn a_repeated_invitation_changes_nothing_and_is_the_same() {
+fn inviting_again_changes_no_file_and_gives_the_same_invitation() {
     let first = with(BLOCK);
     let second = Host::empty();
     let invitation = first.invite(&second);

@@ -110,7 +110,7 @@ fn an_old_password_costs_one_failure_with_two_members_and_with_a_third_that_join
 }
 
 #[test]
-fn a_cluster_from_the_script_gets_a_member_but_not_the_key_of_its_authority() {
+fn a_cluster_created_by_the_script_can_invite_a_member_without_sending_the_ca_key() {
     let first = Host::in_front_of(Slapd::shared(), "");
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/examples/cluster/certificates.sh");
     process::run(Command::new(script).arg(first.folder.path()).env("CLUSTER", "corp"));

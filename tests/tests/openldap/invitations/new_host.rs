@@ -11,7 +11,7 @@ use bindproxy_tests::slapd::Slapd;
 use super::{BAD_INPUT, FAULT, FILE, Host, assert_in_order};
 
 #[test]
-fn files_from_other_folders_and_behind_links_arrive_as_files_of_their_own() {
+fn files_from_other_folders_and_behind_links_are_installed_as_regular_files() {
     let slapd = Slapd::shared();
     let identity = slapd.authority().server("invited", &[]);
     let outside = Scratch::new("outside");
@@ -48,7 +48,7 @@ fn files_from_other_folders_and_behind_links_arrive_as_files_of_their_own() {
 }
 
 #[test]
-fn several_files_arrive_as_one() {
+fn several_configuration_files_are_merged_into_one() {
     let first = Host::in_front_of(Slapd::shared(), "");
     let outside = Scratch::new("outside");
     outside.write("token", "0123456789abcdef0123456789abcdef\n");
@@ -62,7 +62,7 @@ fn several_files_arrive_as_one() {
 }
 
 #[test]
-fn settings_of_the_first_host_are_reported_and_one_that_prevents_the_start_fails() {
+fn join_reports_host_specific_settings_and_fails_if_one_prevents_the_start() {
     let first = Host::in_front_of(Slapd::shared(), "");
     let second = Host::empty();
     first.invite(&second);
@@ -84,7 +84,7 @@ fn settings_of_the_first_host_are_reported_and_one_that_prevents_the_start_fails
 }
 
 #[test]
-fn a_directory_that_the_new_host_cannot_reach_is_a_failure() {
+fn join_fails_if_the_new_host_cannot_reach_the_directory() {
     let first = Host::empty();
     let upstream = format!("{{name: ldap1, host: 127.0.0.1, port: {}}}", ports::free());
     first
@@ -111,7 +111,7 @@ fn a_certificate_that_does_not_cover_the_new_host_is_reported() {
 }
 
 #[test]
-fn after_init_it_names_the_files_to_remove() {
+fn after_init_join_names_the_files_to_remove() {
     let first = Host::in_front_of(Slapd::shared(), "");
     let init = Init::default();
     init.succeed(&server(&Slapd::shared().ldaps()));

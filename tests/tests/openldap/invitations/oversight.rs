@@ -1,4 +1,4 @@
-//! Members remember and compare each other, and keep their counts.
+//! Members keep track of each other, compare their settings, and keep their counts.
 
 use bindproxy::codec::code::INVALID_CREDENTIALS;
 use bindproxy_tests::lab::credentials::new_hash_key;
@@ -10,7 +10,7 @@ use super::{FAULT, FILE, Host, assert_in_order};
 const PROBLEM: &str = "bindproxy_cluster_member_problem";
 
 #[test]
-fn soft_lockout_that_one_host_lacks_is_named_and_ends_the_verdict_of_all() {
+fn soft_lockout_missing_on_one_host_is_reported_and_no_host_counts_as_safe() {
     let slapd = Slapd::start(&Settings::default());
     slapd.add_user("alice", "right");
     let [a, b] = hosts(&slapd, "directory: {}\n");
@@ -33,7 +33,7 @@ fn soft_lockout_that_one_host_lacks_is_named_and_ends_the_verdict_of_all() {
 }
 
 #[test]
-fn a_host_that_lists_only_itself_does_not_wait_for_the_members_that_it_remembers() {
+fn a_host_that_lists_only_itself_does_not_wait_for_previously_seen_members() {
     let [a, b] = hosts(Slapd::shared(), "");
     for host in [&a, &b] {
         host.edit(&format!(", \"{}\"]", b.cluster), "]");
@@ -59,7 +59,7 @@ fn hosts_that_each_have_their_own_new_key_are_reported() {
 }
 
 #[test]
-fn the_cluster_outlives_the_hosts_that_it_lists() {
+fn the_cluster_keeps_working_after_the_listed_hosts_are_gone() {
     let [a, b, c, d] = hosts(Slapd::shared(), "");
     let [first, second, third, _fourth] = start_all([&a, &b, &c, &d]);
     assert_eq!((c.warnings(), d.warnings()), (vec![], vec![]));
@@ -139,7 +139,7 @@ fn a_host_from_an_old_backup_is_reported_on_both_sides_until_it_is_updated() {
 }
 
 #[test]
-fn counts_survive_the_second_host_and_a_stop_of_all_and_are_never_doubled() {
+fn counts_survive_adding_a_host_and_stopping_all_hosts_and_are_never_doubled() {
     let slapd = Slapd::start(&Settings::default());
     let alice = slapd.add_user("alice", "right");
     let fail = |host: &Host, times| (0..times).for_each(|_| assert_eq!(host.login(&alice, "old"), INVALID_CREDENTIALS));
@@ -179,7 +179,7 @@ fn counts_survive_the_second_host_and_a_stop_of_all_and_are_never_doubled() {
     a.wait_for_peers(1.0);
     assert_eq!([&a, &b].map(counted), [7, 7]);
 
-    // Both leave at once, so that neither may find an heir.
+    // Both members leave at once, so that neither may find a member to hand its counts over to.
     fail(&a, 1);
     assert_eq!([&a, &b].map(counted), [8, 8]);
     std::thread::scope(|scope| {
@@ -206,7 +206,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_rolling_update_from_the_previous_release_shows_no_warning_and_a_bypass_names_its_members() {
+    fn an_update_from_the_previous_release_shows_no_warning_and_a_bypass_names_old_members() {
         let [a, b, c] = hosts(Slapd::shared(), "");
         let all = [&a, &b, &c];
         let release = releases::previous().binary();

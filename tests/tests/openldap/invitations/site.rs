@@ -60,7 +60,7 @@ impl Host {
         self.start_with(self.member_command(program))
     }
 
-    /// Runs a command line without quotations, and returns the exit code and the messages.
+    /// Runs a command line that has no quoted arguments, and returns the exit code and the messages.
     pub(super) fn ask(&self, line: &str) -> (i32, String) {
         let (status, output) = process::outcome(self.member_command(&super::binary()).args(line.split(' ')));
         (status.code().unwrap(), output)

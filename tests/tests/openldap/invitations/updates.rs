@@ -16,7 +16,7 @@ fn settings(host: &Host) -> Vec<(String, Vec<u8>)> {
 }
 
 #[test]
-fn a_change_on_the_updated_host_is_kept_or_named_but_never_overwritten_silently() {
+fn a_local_change_on_the_updated_host_is_kept_or_reported_but_never_silently_overwritten() {
     let [a, b] = hosts(Slapd::shared(), "logging: {level: info}\n");
     assert_in_order(&b.update(&a), &["already has these settings", "not running"]);
 
@@ -32,7 +32,7 @@ fn a_change_on_the_updated_host_is_kept_or_named_but_never_overwritten_silently(
     );
     assert_in_order(&b.try_update(&a, " --overwrite").1, &["updated  section cache", "updated  section logging"]);
 
-    // Any host can make the next change, but one that has missed it cannot undo it.
+    // Any host can make the next change, but a host that has missed a change cannot undo it.
     let backup = a.files();
     b.edit("ttlSeconds: 1000", "ttlSeconds: 1200");
     assert!(a.update(&b).starts_with("updated  section cache\n"));
@@ -95,7 +95,7 @@ fn a_file_that_the_host_reads_from_another_folder_is_not_reported_as_updated() {
 }
 
 #[test]
-fn a_rejected_reload_restores_the_files_and_a_restart_is_announced() {
+fn a_rejected_reload_restores_the_files_and_a_required_restart_is_reported() {
     let [a, b] = hosts(Slapd::shared(), "");
     let [first, _second] = start_all([&a, &b]);
     first.stop();

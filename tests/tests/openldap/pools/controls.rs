@@ -14,7 +14,7 @@ const IN_TRANSACTION: &str = "1.3.6.1.1.21.2";
 const END_TRANSACTION: &str = "1.3.6.1.1.21.3";
 const DIR_SYNC: &str = "1.2.840.113556.1.4.841";
 const POLICY_HINTS: &str = "1.2.840.113556.1.4.2239";
-/// Below the number that RFC 5612 reserves for examples.
+/// An OID below the enterprise number that RFC 5612 reserves for examples.
 const UNKNOWN: &str = "1.3.6.1.4.1.32473.1";
 
 /// Asserts the end and the number of entries of each answer to `requests`, which every connection sends twice.

@@ -21,7 +21,7 @@ pub fn proxy(directory: &Endpoint, policy: &str) -> Proxy {
 }
 
 /// Runs `client` against a new slapd, and against another one behind a proxy with this `upstreamPolicy`. Asserts that
-/// it got the same, and returns that.
+/// both results are the same, and returns the result.
 pub fn as_directly<T: Debug + PartialEq + Send>(
     settings: &Settings,
     policy: &str,
@@ -33,7 +33,7 @@ pub fn as_directly<T: Debug + PartialEq + Send>(
     pool::assert_same(|| client(&mut alone, &direct), || client(&mut behind, &proxy.endpoint()))
 }
 
-/// Adds an account, and returns a pool of it.
+/// Adds an account, and returns a pool of connections that are logged in as that account.
 pub fn pool_of(slapd: &Slapd, front: &Endpoint, uid: &str, count: usize) -> Vec<Connection> {
     pool::logged_in(front, &slapd.add_user(uid, "right"), "right", count)
 }

@@ -55,7 +55,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn the_address_of_the_client_is_added_without_a_copy() {
+    fn adding_the_client_address_does_not_copy_a_large_request() {
         send_at_once(40, "tellClientAddress: Always");
     }
 

@@ -33,7 +33,7 @@ fn first_sorted_page(connection: &mut Connection) -> Answer {
 }
 
 #[test]
-fn unfinished_views_do_not_keep_later_clients_from_theirs() {
+fn unfinished_views_do_not_keep_later_clients_from_using_views() {
     fourteen_clients("", true, view, pool::unbind);
 }
 

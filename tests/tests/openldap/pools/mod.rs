@@ -1,4 +1,4 @@
-//! An application with a pool of connections gets through the proxy what it gets directly.
+//! An application with a connection pool gets the same results with and without the proxy.
 
 mod controls;
 mod fixture;

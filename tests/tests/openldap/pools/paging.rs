@@ -5,7 +5,7 @@ use bindproxy_tests::pool;
 use super::fixture::{self, as_directly, assert_all_have, pages_in_turn, pool_of};
 
 #[test]
-fn each_connection_reads_a_page_before_any_reads_the_next() {
+fn paged_searches_work_when_each_connection_reads_a_page_in_turn() {
     let pages = as_directly(&fixture::settings(), "", |slapd, front| {
         let mut pool = pool_of(slapd, front, "application", 10);
         [pages_in_turn(&mut pool, 4, 1), pages_in_turn(&mut pool, 4, 3)].concat()
@@ -14,7 +14,7 @@ fn each_connection_reads_a_page_before_any_reads_the_next() {
 }
 
 #[test]
-fn each_anonymous_connection_reads_a_page_before_any_reads_the_next() {
+fn paged_searches_work_when_each_anonymous_connection_reads_a_page_in_turn() {
     let pages = as_directly(&fixture::settings(), "", |_, front| {
         let mut pool = pool::anonymous(front, 10);
         [pages_in_turn(&mut pool, 4, 1), pages_in_turn(&mut pool, 4, 3)].concat()

@@ -1,4 +1,5 @@
-//! More clients stay than `sharing.aboveConnections`: some of them share, and the others notice nothing.
+//! More clients stay connected than `sharing.aboveConnections`. Some of them share connections, and the others are
+//! unaffected.
 
 use std::collections::HashSet;
 
@@ -47,7 +48,7 @@ fn wait_until_about_40_are_open(slapd: &Slapd) {
 }
 
 #[test]
-fn the_largest_group_shares_and_only_as_far_as_needed() {
+fn only_the_largest_group_shares_connections_and_only_as_far_as_needed() {
     let slapd = Slapd::start(&fixture::settings());
     let proxy = fixture::proxy(&slapd.endpoint(), ABOVE_40);
     let mut small = pool_of(&slapd, &proxy.endpoint(), "small", 10);
@@ -66,7 +67,7 @@ fn the_largest_group_shares_and_only_as_far_as_needed() {
     wait::until_true("the end of sharing", PATIENCE, || is_sharing(&proxy) == 0.0);
 }
 
-/// Those who have paged are spread among the others, so no order of age spares them.
+/// The sessions that have paged are spread among the others, so the test cannot pass merely because of their age.
 #[test]
 fn a_session_that_has_paged_is_the_last_to_share() {
     let slapd = Slapd::start(&fixture::settings());

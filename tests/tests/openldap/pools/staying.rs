@@ -1,4 +1,4 @@
-//! An idle connection ends when it would end directly: with the directory, and not before.
+//! An idle connection ends only when it would end without the proxy, which is when the directory closes it.
 
 use std::io::ErrorKind;
 use std::thread;
@@ -24,7 +24,7 @@ fn has_ended(connection: &mut Connection, patience: Duration) -> bool {
     }
 }
 
-/// A proxy that spread the news over `connectTimeoutSeconds` would outlast the patience of the test.
+/// A proxy that took `connectTimeoutSeconds` to notify the clients would exceed the test's timeout.
 fn a_restart_is_told_to_all(sharing: &str) {
     let policy = format!("connectTimeoutSeconds: 60, sharing: {{{sharing}}}");
     let ended = as_directly(&Settings::default(), &policy, |slapd, front| {

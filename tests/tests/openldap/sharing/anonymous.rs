@@ -117,7 +117,7 @@ fn a_paged_search_keeps_its_connection_for_a_moment() {
     let watch = Stopwatch::start();
     assert!(!crowd::page(&mut reader, SUFFIX, b"").1.is_empty());
     let mut other = proxy.endpoint().connect();
-    // Less than the 30 s for which the reader would keep a connection that no other client needs.
+    // Less than the 30 s for which the paging client would keep a connection that no other client needs.
     other.set_patience(PATIENCE);
     assert_eq!(other.bind(&dn, "right"), 0);
     assert!(watch.has_reached(Duration::from_secs(1)), "{:?}", watch.elapsed());

@@ -12,7 +12,7 @@ fn patient_proxy(slapd: &Slapd) -> Proxy {
     Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy).argument("--workers=2").start()
 }
 
-/// Clients that come faster than they would share by themselves.
+/// The clients arrive faster than they would normally start sharing.
 #[test]
 fn a_shortage_of_connections_makes_clients_share_at_once() {
     let slapd = Slapd::shared();
@@ -58,7 +58,7 @@ fn every_client_gets_its_own_answers_with_its_own_rights() {
 }
 
 #[test]
-fn a_user_who_must_change_the_password_shares_nothing() {
+fn a_user_who_must_change_the_password_does_not_share_a_connection() {
     let slapd = Slapd::shared();
     let dn = slapd.add_user("shared-reset", "right");
     let proxy = eager_proxy(&slapd.endpoint(), 1);

@@ -1,4 +1,4 @@
-//! One client does something unusual, and the others of its account notice nothing.
+//! One client does something unusual, and the other clients of the same account are unaffected.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 #[test]
-fn a_persistent_search_runs_beside_100_clients() {
+fn a_persistent_search_works_alongside_100_sharing_clients() {
     let slapd = Slapd::start(&Settings { provides_sync: true, ..Settings::default() });
     let dn = slapd.add_user("mail", "right");
     let proxy = eager_proxy(&slapd.endpoint(), 2);
@@ -28,7 +28,7 @@ fn a_persistent_search_runs_beside_100_clients() {
 }
 
 #[test]
-fn the_last_connection_of_a_group_is_not_given_away() {
+fn the_last_shared_connection_of_a_group_is_not_dedicated_to_one_client() {
     let slapd = Slapd::shared();
     let dn = slapd.add_user("shared-controls", "right");
     let proxy = eager_proxy(&slapd.endpoint(), 2);
@@ -117,14 +117,14 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_forgotten_paged_search_loses_its_place_after_thirty_seconds() {
+    fn an_unfinished_paged_search_gives_way_to_another_after_thirty_seconds() {
         let slapd = Slapd::shared();
         let dn = slapd.add_user("forgets-pages", "right");
         let proxy = eager_proxy(&slapd.endpoint(), 1);
         let mut clients = crowd::sharing(&proxy, &dn, "right", 2);
         let watch = Stopwatch::start();
         let (_, forgotten) = crowd::page(&mut clients[0], SUFFIX, b"");
-        // A client of these tests does not wait for an answer as long as the place is taken.
+        // The test client would time out before the first paged search gives way, so sleep for most of that time.
         std::thread::sleep(Duration::from_secs(26));
         let (_, cookie) = crowd::page(&mut clients[1], SUFFIX, b"");
         assert!(watch.elapsed() >= Duration::from_millis(29_900) && !cookie.is_empty(), "{:?}", watch.elapsed());

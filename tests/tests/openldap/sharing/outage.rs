@@ -36,7 +36,8 @@ fn a_lost_connection_closes_the_clients_that_wait_on_it_and_a_restart_all_client
 
     slapd.process().freeze();
     let who = request::message(9, &request::extended(request::WHO_AM_I, None));
-    // The proxy refuses StartTLS itself while an operation is outstanding, which shows that it has sent that one.
+    // The proxy refuses StartTLS itself while an operation is outstanding, which shows that it has forwarded that
+    // operation.
     for client in &mut clients[..30] {
         client.send(&who);
         assert_eq!(client.ask(&request::extended(request::START_TLS, None)).code(), 1);
@@ -61,7 +62,7 @@ fn a_lost_connection_closes_the_clients_that_wait_on_it_and_a_restart_all_client
 }
 
 #[test]
-fn a_login_with_an_old_password_does_not_live_on_with_the_new_one() {
+fn a_session_with_the_old_password_does_not_move_to_a_connection_with_the_new_one() {
     let slapd = Slapd::shared();
     let dn = slapd.add_user("shared-changed", "old");
     let network = Forwarder::start(slapd.endpoint().socket_address());
@@ -76,7 +77,7 @@ fn a_login_with_an_old_password_does_not_live_on_with_the_new_one() {
 }
 
 #[test]
-fn sessions_leave_a_removed_server_unnoticed() {
+fn sessions_leave_a_removed_server_without_clients_noticing() {
     let [mut first, second] = [(); 2].map(|()| Slapd::start(&Settings::default()));
     let [dn, _] = [&first, &second].map(|slapd| slapd.add_user("mail", "right"));
     let proxy = eager_proxy(&first.endpoint(), 2);
@@ -98,7 +99,7 @@ fn sessions_leave_a_removed_server_unnoticed() {
 }
 
 #[test]
-fn an_idle_group_keeps_its_connection_in_use() {
+fn the_shared_connection_of_an_idle_group_is_kept_alive() {
     let slapd = Slapd::start(&Settings::default());
     let dn = slapd.add_user("mail", "right");
     let policy = "idleTimeoutSeconds: 1, sharing: {mode: SameCredentials, connections: 1, afterMilliseconds: 0}";

@@ -1,4 +1,4 @@
-//! Odd but legal LDAP is answered through the proxy as without it.
+//! Unusual but legal LDAP requests get the same answers with and without the proxy.
 
 use bindproxy_tests::differential::{Server, compare};
 use bindproxy_tests::slapd::{Settings, Slapd};
@@ -6,7 +6,7 @@ use bindproxy_tests::slapd::{Settings, Slapd};
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn differential() {
-    // With slapd's own limit, the views of one side would take the room of the other's.
+    // With slapd's default limit, the views of the direct and the proxied side would compete for room.
     let settings = Settings { sorts: true, most_views: Some(1000), ..Settings::default() };
     compare(Server::Own(&mut Slapd::start(&settings)));
 }

@@ -1,4 +1,4 @@
-//! A server that is slow to tell its time does not seem to have a clock that is ahead.
+//! A server that is slow to report its time must not seem to have a clock that is ahead.
 
 use std::io;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use bindproxy_tests::guessing::{Site, guess, with_soft_lockout};
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-/// Tells the time in the rootDSE, as a domain controller does, but only after more than a window.
+/// Reports the time in the rootDSE, as a domain controller does, but with a delay that exceeds the observation window.
 struct SlowClock;
 
 impl Script for SlowClock {
@@ -26,7 +26,7 @@ impl Script for SlowClock {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn failures_count_for_their_whole_window_after_a_slow_survey() {
+fn failures_count_for_their_whole_window_after_a_slow_policy_discovery() {
     let site = Site::start(&Settings::default());
     site.set_policy(&[("pwdFailureCountInterval", "3")]);
     let dn = site.add_account("alice");

@@ -14,7 +14,7 @@ use socket2::{Domain, Socket, Type};
 
 const HOST: &str = "ldap.corp.test";
 const PORT: u16 = 10_389;
-/// What the manual promises.
+/// The manual guarantees that the new address is found within this time.
 const FOUND_WITHIN: Duration = Duration::from_secs(10);
 
 struct Site {
@@ -70,7 +70,7 @@ impl Site {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn logins_follow_it_long_before_the_cached_answer_expires() {
+fn logins_follow_the_server_long_before_the_cached_answer_expires() {
     for (user, swallows) in [("moved-refusing", false), ("moved-swallowing", true)] {
         let site = Site::start(user);
         site.server.set(State::Refused);
@@ -95,7 +95,7 @@ fn a_restart_while_the_name_server_is_silent_keeps_the_cached_answer() {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn logins_follow_it_if_the_former_address_accepts_connections_and_closes_them() {
+fn logins_follow_the_server_if_the_former_address_accepts_connections_and_closes_them() {
     let name_server = ports::free_loopback(&[53]);
     let names = Names::start(name_server);
     names.set_ttl(600);

@@ -18,7 +18,7 @@ const FULL: &str = "dc.corp.test";
 struct Site {
     slapd: Slapd,
     user: String,
-    /// What stands for the address of each name server in a file.
+    /// The placeholder for each name server's address in a file.
     servers: Vec<(&'static str, Ipv4Addr, Option<Names>)>,
 }
 
@@ -42,7 +42,7 @@ impl Site {
             (word, own, Some(names))
         };
         let servers = vec![
-            // It loses every race against the others.
+            // This name server always answers later than the others.
             server("GOOD", Manner::Late(Duration::from_millis(10)), Some(directory.ip())),
             server("WRONG", Manner::Prompt, Some(nowhere)),
             server("PUBLIC", Manner::Prompt, None),

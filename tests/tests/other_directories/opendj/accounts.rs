@@ -1,4 +1,4 @@
-//! The promises about accounts, at a server that shows the reader account only what the printed ACI allows.
+//! The guarantees about accounts, at a server that shows the service account only what the printed ACI allows.
 
 use std::process::Command;
 use std::sync::LazyLock;
@@ -30,7 +30,7 @@ static CLOSED: LazyLock<OpenDj> = LazyLock::new(|| {
 });
 static SITE: LazyLock<Site<'_>> = LazyLock::new(|| Site::new(&CLOSED, "reader"));
 
-/// The tries outlast several of the short TTLs.
+/// The attempts span several of the short TTLs.
 fn let_phone_try(front: &Endpoint, dn: &str, password: &str) {
     for _ in 0..12 {
         assert_eq!(login_from(GUESSER, front, dn, password), 49);
@@ -40,7 +40,7 @@ fn let_phone_try(front: &Endpoint, dn: &str, password: &str) {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn the_printed_aci_and_a_written_policy_are_enough() {
+fn the_printed_aci_and_a_configured_policy_are_enough_to_protect_accounts() {
     let proxy = SITE.start();
     let (status, output) = reading::check(&proxy);
     assert!(status == Some(0) && output.contains("their state can be read"), "{output}");
@@ -75,7 +75,7 @@ fn an_old_password_costs_one_failure_also_while_the_account_is_disabled() {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn a_thousand_guesses_lock_nobody_and_are_stopped() {
+fn a_thousand_guesses_lock_no_account_and_are_blocked() {
     let direct = CLOSED.add_user("guessed-directly", RIGHT, &[]);
     guess(&CLOSED.endpoint(), &direct, 0..1_000);
     assert_eq!(login_from(OWNER, &CLOSED.endpoint(), &direct, RIGHT), 49);
@@ -110,7 +110,7 @@ fn a_password_that_was_tried_before_it_was_set_works() {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn the_owner_is_in_after_an_unlock_whatever_was_tried_during_the_lock() {
+fn the_user_can_log_in_after_an_unlock_whatever_was_tried_during_the_lockout() {
     let proxy = SITE.start();
     let without_control = start(&SITE.soft_lockout().section("cache", "requestPasswordPolicy: Never"));
     for (number, front) in [CLOSED.endpoint(), proxy.endpoint(), without_control.endpoint()].iter().enumerate() {
@@ -138,7 +138,7 @@ fn the_owner_is_in_after_an_unlock_whatever_was_tried_during_the_lock() {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn a_disabled_or_expired_account_is_explained_and_works_once_it_is_mended() {
+fn a_disabled_or_expired_account_is_explained_and_works_once_it_is_fixed() {
     let proxy = SITE.start();
     let front = proxy.endpoint();
     for (field, attribute, barred, mended) in

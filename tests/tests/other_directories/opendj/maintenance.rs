@@ -1,4 +1,4 @@
-//! While its backend is offline, OpenDJ answers every bind with a bare 49, also that of the reader account.
+//! While its backend is offline, OpenDJ answers every bind with a bare 49, including that of the service account.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -23,7 +23,7 @@ fn is_read(proxy: &Proxy, dn: &str) -> bool {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn guesses_lock_nobody_after_the_backend_of_the_only_server_was_offline() {
+fn guesses_lock_no_account_after_the_backend_of_the_only_server_was_offline() {
     let site = Site::new(&SERVER, "reader-in-maintenance");
     let proxy = site.start();
     let dn = site.add_known_account("guessed-after-maintenance", &proxy.endpoint());
@@ -41,7 +41,7 @@ fn guesses_lock_nobody_after_the_backend_of_the_only_server_was_offline() {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn a_wrong_password_of_the_reader_account_fails_once() {
+fn an_incorrect_service_account_password_fails_once() {
     let site = Site::new(&SERVER, "reader-with-a-typo");
     site.files.write("password", "mistyped");
     let proxy = site.start();
@@ -54,7 +54,7 @@ fn a_wrong_password_of_the_reader_account_fails_once() {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn at_two_servers_and_three_members_every_owner_is_in_within_a_minute() {
+fn with_two_servers_and_three_members_every_user_can_log_in_within_a_minute() {
     let servers = std::thread::scope(|scope| [(); 2].map(|()| scope.spawn(OpenDj::start)).map(|it| it.join().unwrap()));
     let site = Site::new(&servers[0], "reader");
     let owners: Vec<_> = (0..12).map(|number| servers[0].add_user(&format!("owner{number}"), RIGHT, &[])).collect();
@@ -76,7 +76,7 @@ fn at_two_servers_and_three_members_every_owner_is_in_within_a_minute() {
     settle();
     let is_in =
         |number: usize| members[number % 3].endpoint().connect_from(OWNER).try_bind(&owners[number], RIGHT) == Some(0);
-    // The proxies know the passwords of half of the owners.
+    // The proxies know the passwords of half of the users.
     assert!((0..6).all(is_in));
 
     servers[0].set_online(false);

@@ -21,7 +21,7 @@ fn delete(dn: &str) {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn a_subentry_is_read_and_inherits_what_it_leaves_out() {
+fn a_subentry_policy_is_read_and_inherits_the_settings_that_it_omits() {
     let proxy = Site::new(&SERVER, "reader-of-subentries").start();
     for (user, settings, threshold) in [
         ("strict", [("pwdMaxFailure", "2"), ("pwdLockout", "FALSE")], 2),
@@ -41,7 +41,7 @@ fn a_subentry_is_read_and_inherits_what_it_leaves_out() {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn a_policy_of_the_configuration_is_reported_until_it_can_be_read() {
+fn a_policy_in_the_servers_configuration_is_reported_until_it_can_be_read() {
     let site = Site::new(&SERVER, "reader-of-configuration");
     for number in 0..30 {
         SERVER.add_user(&format!("fills-the-sample-{number}"), RIGHT, &[]);
@@ -116,7 +116,7 @@ fn guesses_do_not_lock_the_account_behind_pass_through_authentication() {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn fast_guesses_do_not_stop_the_application_of_an_exempt_account() {
+fn fast_guesses_do_not_block_the_application_of_an_exempt_account() {
     let site = Site::new(&SERVER, "reader-of-exemption");
     let dn = SERVER.add_user("exempt-service", RIGHT, &[(ASSIGNED, &SERVER.add_policy("Exempt", &[]))]);
     let policy = format!("{WRITTEN_POLICY}, coversHidden: true");
@@ -133,7 +133,7 @@ fn fast_guesses_do_not_stop_the_application_of_an_exempt_account() {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn an_idle_lock_is_explained_although_no_attribute_shows_it() {
+fn an_idle_account_lockout_is_explained_although_no_attribute_shows_it() {
     let site = Site::new(&SERVER, "reader-of-idle-locks");
     SERVER.replace(&site.reader, &[("ds-privilege-name", "config-read")]);
     let settings = [

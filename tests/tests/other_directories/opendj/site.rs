@@ -1,4 +1,4 @@
-//! A reader account at OpenDJ, and proxies that use it.
+//! A service account at OpenDJ, and proxies that use it.
 
 use std::process::Command;
 use std::thread::sleep;
@@ -14,7 +14,7 @@ use bindproxy_tests::{process, reading};
 pub const WRITTEN_POLICY: &str = "maxFailures: 5, windowSeconds: 0, lockoutSeconds: 0";
 pub const SHORT_TTLS: &str = "firstTTLSeconds: 1, ttlSeconds: 1, maxTTLSeconds: 1";
 
-/// Waits until no change is fresh, and no proxy goes by an earlier read.
+/// Waits until no password change counts as recent, and no proxy relies on an earlier read.
 pub fn settle() {
     sleep(Duration::from_millis(3_200));
 }
@@ -59,7 +59,7 @@ impl<'s> Site<'s> {
         guessing::start(&self.soft_lockout())
     }
 
-    /// Adds an account whose owner has logged in at `front`.
+    /// Adds an account whose user has logged in at `front`.
     pub fn add_known_account(&self, user: &str, front: &Endpoint) -> String {
         let dn = self.server.add_user(user, RIGHT, &[]);
         settle();

@@ -7,7 +7,7 @@ use bindproxy_tests::stale_device::{login, try_login};
 use super::site::{RIGHT, Site, json, wait_for_log};
 
 #[test]
-fn a_name_that_is_no_full_dn_has_no_account() {
+fn a_name_that_is_not_a_full_dn_has_no_account() {
     let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     assert_eq!(ask(&proxy, "cn=admin").1["finding"], ask(&proxy, "cn=admin,dc=example,dc=test").1["finding"]);
@@ -19,7 +19,7 @@ fn a_name_that_is_no_full_dn_has_no_account() {
 }
 
 #[test]
-fn after_another_result_1_no_password_is_sent_blindly() {
+fn no_unknown_password_is_sent_if_the_account_read_fails_with_another_result_1() {
     let site = Site::of_windows();
     let dn = site.samba.add_user("broken-entry", RIGHT);
     let configuration = site.reading(site.hosts(&[(0, "")])).section("softLockout", "reserve: 2");
@@ -57,7 +57,7 @@ fn a_restricted_account_is_no_reason_for_a_warning_but_an_unknown_code_is() {
 }
 
 #[test]
-fn a_controller_that_refuses_start_tls_with_52_needs_a_certificate() {
+fn check_says_that_a_controller_that_rejects_start_tls_with_52_needs_a_certificate() {
     let site = Site::of_windows();
     let proxy = site.hosts(&[(0, "")]).start();
     let port = site.links[0].address().port();

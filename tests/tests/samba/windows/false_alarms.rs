@@ -1,4 +1,4 @@
-//! A trust and a controller that is down are neither safe nor at risk, and hide no risk.
+//! A domain trust and a controller that is down count as neither safe nor at risk, and do not hide another risk.
 
 use bindproxy_tests::domain::TRUSTED_PASSWORD;
 use bindproxy_tests::forwarder::State;
@@ -17,8 +17,8 @@ fn with_written_policy(site: &Site, threshold: u32) -> Configuration {
     site.protecting(site.hosts(&[(0, ""), (1, "priority: 1")]), "").section("lockoutPolicy", &policy)
 }
 
-/// Both gauges are 0 before the first survey too. So the domain begins with a threshold of 1, which must be a risk, and
-/// then gets one of 5, which must end it. The reload starts the second survey.
+/// Both gauges are 0 before the first policy discovery too. So the domain begins with a threshold of 1, which must be a
+/// risk, and then gets one of 5, which must end it. The reload starts the second discovery.
 fn start_unconfirmed(site: &Site) -> Proxy {
     site.domain.windows().shown_threshold = Some(1);
     let proxy = with_written_policy(site, 6).start();
@@ -32,7 +32,7 @@ fn start_unconfirmed(site: &Site) -> Proxy {
 }
 
 #[test]
-fn a_trust_is_not_confirmed_and_an_old_password_there_costs_one_failure() {
+fn a_domain_trust_is_not_confirmed_as_safe_and_an_old_password_there_costs_one_failure() {
     let site = Site::of_windows();
     site.domain.windows().has_trust = true;
     let proxy = start_unconfirmed(&site);
@@ -69,7 +69,7 @@ fn a_trust_does_not_hide_a_read_only_controller() {
 }
 
 #[test]
-fn a_controller_that_takes_no_binds_is_not_confirmed() {
+fn a_controller_that_is_down_is_not_confirmed_as_safe() {
     let site = Site::of_windows();
     for state in [State::Refused, State::Reset] {
         site.links[1].set(state);
@@ -81,7 +81,7 @@ fn a_controller_that_takes_no_binds_is_not_confirmed() {
 }
 
 #[test]
-fn a_controller_that_takes_binds_and_cannot_be_read_is_at_risk() {
+fn a_controller_that_accepts_binds_and_cannot_be_read_is_at_risk() {
     let site = Site::of_windows();
     site.domain.windows().broken_base = Some(DOMAIN.to_owned());
     with_written_policy(&site, 5).start().wait_for_gauge(AT_RISK, &[], 1.0);

@@ -1,4 +1,5 @@
-//! `explain` goes by the controller that gets the next password, and the status page by what the domain accepts.
+//! `explain` bases its answer on the controller that gets the next password, and the status page accepts the logins
+//! that the domain accepts.
 
 use std::process::Command;
 
@@ -21,7 +22,7 @@ fn add_account_with_old_counter(site: &Site, user: &str, place: usize) -> String
     dn
 }
 
-/// Asks `explain`, and checks its answer by a login. Returns whether the password is held back, and the sentence.
+/// Asks `explain`, and checks its answer by a login. Returns whether the password is throttled, and the sentence.
 fn explain_and_log_in(site: &Site, proxy: &Proxy, dn: &str) -> (bool, String) {
     let (_, explained) = ask(proxy, dn);
     let (is_held_back, before) = (explained["finding"] == "heldBack", site.domain.binds(dn));
@@ -32,7 +33,7 @@ fn explain_and_log_in(site: &Site, proxy: &Proxy, dn: &str) -> (bool, String) {
 }
 
 #[test]
-fn the_old_counter_of_a_spare_holds_nothing_back() {
+fn the_old_failure_count_of_a_spare_controller_throttles_nothing() {
     let site = Site::of_windows();
     let proxies =
         [site.start(site.by_guide(), ""), site.start(site.by_example("weight: 100"), "strategy: LeastConnections")];
@@ -49,7 +50,7 @@ fn the_old_counter_of_a_spare_holds_nothing_back() {
 }
 
 #[test]
-fn the_counter_of_a_preferred_controller_decides_and_not_that_of_the_pdc_emulator() {
+fn the_failure_count_of_a_preferred_controller_decides_not_that_of_the_pdc_emulator() {
     let site = Site::of_windows();
     let proxy = site.start(site.hosts(&[(0, "priority: 1"), (1, "")]), "");
     assert!(explain_and_log_in(&site, &proxy, &add_account_with_old_counter(&site, "preferred", 1)).0);
@@ -61,7 +62,7 @@ fn the_counter_of_a_preferred_controller_decides_and_not_that_of_the_pdc_emulato
 }
 
 #[test]
-fn without_the_pdc_emulator_explain_follows_each_account_to_its_spare_and_says_what_it_does_not_see() {
+fn without_the_pdc_emulator_explain_uses_each_accounts_spare_and_says_what_it_cannot_see() {
     let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     let accounts =

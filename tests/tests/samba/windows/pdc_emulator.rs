@@ -1,4 +1,4 @@
-//! The soft lockout keeps accounts open if the PDC emulator has the best priority, and says so if it has not.
+//! Soft lockout keeps accounts from being locked if the PDC emulator has the best priority. Otherwise, the proxy warns.
 
 use bindproxy_tests::domain::Domain;
 use bindproxy_tests::forwarder::State;
@@ -46,7 +46,7 @@ fn assert_logins_go_on_without(site: &Site, proxy: &Proxy, pdc_emulator: usize, 
 }
 
 #[test]
-fn another_controller_alone_lets_guesses_lock_accounts_and_is_warned_of() {
+fn using_only_another_controller_lets_guesses_lock_accounts_and_causes_a_warning() {
     let site = Site::of_windows();
     let proxy = site.start(site.hosts(&[(1, "")]), "");
     assert_eq!(locked_by_story(&site, &proxy, "alone"), 8);
@@ -60,7 +60,7 @@ fn another_controller_alone_lets_guesses_lock_accounts_and_is_warned_of() {
 }
 
 #[test]
-fn the_guide_locks_nobody() {
+fn with_the_configuration_of_the_guide_no_account_is_locked() {
     let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     assert_eq!(locked_by_story(&site, &proxy, "guide"), 0);
@@ -69,7 +69,7 @@ fn the_guide_locks_nobody() {
 }
 
 #[test]
-fn the_example_locks_nobody_and_follows_the_role() {
+fn the_example_locks_no_account_and_follows_the_pdc_emulator_role() {
     let site = Site::of_windows();
     let proxy = site.start(site.by_example(""), "");
     assert_eq!(locked_by_story(&site, &proxy, "example"), 0);
@@ -90,7 +90,7 @@ fn the_example_locks_nobody_and_follows_the_role() {
 }
 
 #[test]
-fn least_connections_locks_nobody() {
+fn with_least_connections_no_account_is_locked() {
     let site = Site::of_windows();
     let proxy = site.start(site.by_example("weight: 100"), LEAST_CONNECTIONS);
     assert_eq!(locked_by_story(&site, &proxy, "least"), 0);
@@ -99,7 +99,7 @@ fn least_connections_locks_nobody() {
 }
 
 #[test]
-fn with_least_connections_good_passwords_go_by_weight_and_all_others_by_priority() {
+fn with_least_connections_known_good_passwords_go_by_weight_and_all_others_by_priority() {
     let site = Site::of_windows();
     let proxy = site.start(site.hosts(&[(0, ""), (1, "priority: 1, weight: 100")]), LEAST_CONNECTIONS);
     let dn = site.samba.add_user("weighted", RIGHT);
@@ -112,7 +112,7 @@ fn with_least_connections_good_passwords_go_by_weight_and_all_others_by_priority
 }
 
 #[test]
-fn each_other_controller_with_the_best_priority_is_warned_of() {
+fn each_other_controller_with_the_best_priority_causes_a_warning() {
     let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     for (upstreams, policy, expected) in [
@@ -127,7 +127,7 @@ fn each_other_controller_with_the_best_priority_is_warned_of() {
 }
 
 #[test]
-fn there_is_no_warning_without_the_soft_lockout_without_the_role_or_at_samba() {
+fn there_is_no_warning_without_soft_lockout_without_a_pdc_emulator_or_with_samba() {
     let equal = |site: &Site| -> Configuration { site.hosts(&[(0, ""), (1, "")]) };
     let site = Site::of_windows();
     let proxy = site.reading(equal(&site)).section("upstreamPolicy", PATIENT).start();

@@ -103,7 +103,7 @@ impl Site {
         })
     }
 
-    /// Adds the reader account and the name server.
+    /// Adds the service account and the name server.
     pub(super) fn reading(&self, upstreams: Configuration) -> Configuration {
         let reader = format!("bindDN: '{ADMINISTRATOR}', passwordFile: {}", self.reader_password.display());
         upstreams.resolv_conf(&self.resolv_conf).section("directory", &reader)
@@ -115,14 +115,15 @@ impl Site {
         self.reading(upstreams).section("softLockout", "reserve: 2").section("upstreamPolicy", &policy)
     }
 
-    /// Starts a proxy with the soft lockout, and waits until it has surveyed all controllers.
+    /// Starts a proxy with the soft lockout, and waits until it has discovered the policies of all controllers.
     pub(super) fn start(&self, upstreams: Configuration, policy: &str) -> Proxy {
         let proxy = self.protecting(upstreams, policy).start();
         proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
         proxy
     }
 
-    /// Adds an account that has failed so often at a desktop that uses this controller, and returns its DN.
+    /// Adds an account that has failed the given number of times at a desktop that uses this controller, and returns
+    /// its DN.
     pub(super) fn add_failed_account(&self, user: &str, place: usize, failures: usize) -> String {
         let dn = self.samba.add_user(user, RIGHT);
         (0..failures).for_each(|_| assert!(!self.domain.log_on(place, &dn, "typo")));

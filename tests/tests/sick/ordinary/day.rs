@@ -1,4 +1,4 @@
-//! One day at one site.
+//! Simulates one day at one site.
 
 use std::collections::BTreeMap;
 use std::thread::{self, sleep};
@@ -59,7 +59,7 @@ pub(super) type Tally = BTreeMap<Verdict, usize>;
 
 pub(super) struct Outcome {
     pub(super) tally: Tally,
-    /// Before the clients came, and after they left.
+    /// The traffic before the clients connected, and after they left.
     pub(super) idle: [IdleTraffic; 2],
     pub(super) harm: Vec<String>,
     /// The events, and the proxy's log.
@@ -98,7 +98,7 @@ impl Day {
         };
         let second = match self.servers {
             Servers::One => None,
-            // Only the administrator writes there, who stands in for the replication.
+            // Only the administrator can write to the standby, and stands in for replication.
             Servers::WithReadOnlyStandby => Some(Settings { is_replica: true, ..settings(false) }),
             Servers::TwoWritable => Some(settings(false)),
         };
@@ -123,7 +123,8 @@ impl Day {
             Front::Haproxy => haproxy.insert(haproxy::start(&site)).1.clone(),
         };
         let mut programs = if self.has_programs { Vec::from(Program::both(&endpoint)) } else { Vec::new() };
-        // With the start, because the proxy reads the lockout policy then, as it does once a minute.
+        // The measurement includes the start, because the proxy reads the lockout policy then, as it does once a
+        // minute.
         sleep(SETTLING + IDLE);
         let idle_before = IdleTraffic::so_far(site.servers);
 
@@ -153,7 +154,7 @@ impl Day {
             let returns =
                 rounds.iter().filter(|it| it.habit.writes() && it.proxied.had_failed && it.proxied.new_login.is_some());
             let returns: Vec<_> = returns.map(|it| it.proxied.logged_in).collect();
-            // A primary that is away can prove nothing, so the first return may come too early.
+            // A primary that is down cannot prove that it works, so the first return of a writer may come too early.
             let until_proof = |start| {
                 let first = returns.iter().copied().filter(|at| *at > start).min()?;
                 let absences =

@@ -1,4 +1,4 @@
-//! What happens at a healthy site.
+//! The disturbances that can happen at a healthy site.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::site::Site;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Disturbance {
-    /// Of the first server. An application opens its pool meanwhile.
+    /// The first server pauses, and an application opens its pool meanwhile.
     Pause {
         seconds: u64,
     },
@@ -29,13 +29,13 @@ pub(super) enum Disturbance {
     RollingRestart,
     RestartOfProxy,
     Rush,
-    /// With their twins, eight or more take all threads of the server. Beyond 15, a login waits for 6 s or for 12 s by its
-    /// place in the queue, so that twins cannot be compared.
+    /// Slow report searches. Together with their twins, eight or more occupy all threads of the server. Beyond 15, a
+    /// login waits for 6 s or 12 s depending on its place in the queue, so twins cannot be compared.
     Reports {
         count: u64,
     },
     ConnectionLimit,
-    /// For longer than the proxy keeps an answer.
+    /// DNS does not answer for longer than the proxy caches an answer.
     SilentDns,
     /// Three people change their passwords elsewhere, and their phones go on sending the old ones.
     PasswordChanges,

@@ -1,7 +1,7 @@
 //! Ordinary days, drawn from a seed: real servers pause, restart and are busy, the proxy restarts, people change their passwords, and the same
 //! clients work directly and through the proxy. What succeeds directly must succeed through the proxy.
 //!
-//! `make ordinary` plays new ones.
+//! `make ordinary` runs new seeds.
 
 mod day;
 mod disturbance;
@@ -25,7 +25,7 @@ use crate::haproxy::Front;
 use crate::seeded::asked;
 
 #[test]
-fn what_succeeds_directly_succeeds_through_the_proxy() {
+fn every_request_that_succeeds_directly_also_succeeds_through_the_proxy() {
     let (clock, time) = (Stopwatch::start(), asked("MINUTES").map(|minutes| Duration::from_secs(minutes * 60)));
     let (next, tally, broken) =
         (AtomicU64::new(asked("SEED").unwrap_or(0)), Mutex::new(Tally::new()), AtomicU64::new(0));
@@ -62,7 +62,7 @@ fn what_succeeds_directly_succeeds_through_the_proxy() {
     }
     println!("all rounds: {coverage}");
     assert_eq!(broken.into_inner(), 0, "days on which the proxy did harm");
-    // No day is played if slapd is missing, and that is allowed.
+    // No day is run if slapd is missing, and that is allowed.
     if !tally.is_empty() {
         coverage.assert_enough(Run::of(asked("SEED"), asked("MINUTES")));
     }
@@ -78,7 +78,7 @@ fn usual_seeds() -> [u64; 3] {
     };
     [
         first(Servers::One, Access::Open, is_short_pause),
-        // For a far server, the proxy also opens connections for the reader account.
+        // For a distant server, the proxy also opens connections for the service account.
         first(Servers::WithReadOnlyStandby, Access::Open, |day| is_short_pause(day) && day.is_far && day.has_reader),
         first(Servers::WithReadOnlyStandby, Access::StricterPrimary, |day| {
             day.disturbances == [Disturbance::PasswordChanges]

@@ -39,7 +39,7 @@ impl Office {
         }
     }
 
-    /// Lets so many people do one piece of work, one every `gap`, without waiting for each other.
+    /// Lets the given number of people each do one piece of work, one every `gap`, without waiting for each other.
     pub(super) fn visits(&self, habit: Habit, count: u64, gap: Duration, then: impl FnOnce()) {
         thread::scope(|scope| {
             for _ in 0..count {

@@ -14,7 +14,8 @@ use crate::server::Server;
 const DIRECT_LIMIT: Duration = Duration::from_secs(8);
 /// If another server is healthy, the proxy gives up on a silent one after this time.
 const LONG_SILENCE: Duration = Duration::from_secs(10);
-/// A standby gets a client of a silent primary after 4 s. Half a second is for clients that came just before the pause.
+/// A client of a silent primary goes to a standby after 4 s. This is half a second less, for clients that connected
+/// just before the pause.
 pub(super) const STANDBY_WAIT: Duration = Duration::from_millis(3_500);
 /// A refused writer that never pauses is disconnected after 5 s, at the next of the sweeps that come every second.
 const BUSY_WRITER_WAIT: Duration = Duration::from_secs(8);
@@ -30,7 +31,7 @@ pub(super) struct Events {
     pub(super) starts: Vec<Range<Duration>>,
     /// The moments at which the only server has opened its port again.
     pub(super) returns: Vec<Duration>,
-    /// The times in which one server answered nothing beside a healthy one.
+    /// The times in which one server answered nothing while another was healthy.
     pub(super) lone_silences: Vec<Range<Duration>>,
     /// The times in which no server answered.
     pub(super) total_silences: Vec<Range<Duration>>,
@@ -46,11 +47,11 @@ pub(super) struct Events {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Verdict {
     NoWorse,
-    /// The twins have connected on different sides of the moment at which a port opened or closed, so they cannot be compared.
+    /// One twin connected before a port opened or closed, and the other after, so they cannot be compared.
     TwinsApart,
     /// A request in progress is lost when its server stops.
     InProgressAtStop,
-    /// The same, when its server is silent for 10 s beside a healthy one.
+    /// A request in progress is lost when its server is silent for 10 s while another is healthy.
     InProgressInSilence,
     /// A login fails if all servers pause for longer than `requestTimeoutSeconds`. Its twin was done just before the pause.
     TimedOutInPause,
@@ -58,10 +59,11 @@ pub(super) enum Verdict {
     ProxyAway,
     /// The port stays closed until a probe has found that the only server is back.
     PortStillClosed,
-    /// A client that was sent to the read-only standby while the primary was away has its first write refused. If it never
-    /// pauses, so are the next ones, until it is disconnected.
+    /// A client that was sent to the read-only standby while the primary was down has its first write rejected. If it
+    /// never pauses, its next writes are rejected too, until it is disconnected.
     FirstWriteAtStandby,
-    /// The same just after the proxy's start, while a primary that hides more than the standby still looks empty.
+    /// A write is rejected at the standby just after the proxy's start, while a primary that hides more than the
+    /// standby still looks empty.
     FirstWriteAfterStart,
     Harmed,
 }
@@ -73,9 +75,9 @@ pub(super) fn time_to_return(has_checks: bool) -> Duration {
 
 pub(super) fn judge(round: &Round, events: &Events, has_checks: bool) -> Verdict {
     let Round { habit, began, direct, proxied } = *round;
-    // A slow new login is harm if the proxy closed a connection that stayed open directly. It is not if a request had
-    // failed on that connection: a writer whose write was refused is disconnected at once, and the server may have
-    // paused by the time that it logs in again.
+    // A slow new login counts as harm if the proxy closed a connection that stayed open on the direct path. It does not
+    // count if a request had failed on that connection: a writer whose write was rejected is disconnected immediately,
+    // and the server may have paused by the time it logs in again.
     let has_lost_login =
         !proxied.had_failed && direct.new_login.is_none() && proxied.new_login.is_some_and(|login| login > SLOW);
     let has_failed = proxied.result.is_err() && direct.result.is_ok() && direct.ended - began <= DIRECT_LIMIT;

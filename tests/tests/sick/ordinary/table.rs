@@ -1,4 +1,4 @@
-//! Some ordinary days with default settings, beside haproxy. `make sick-table` runs this.
+//! Compares the proxy with haproxy on some ordinary days, with default settings. `make sick-table` runs this.
 
 use std::thread;
 

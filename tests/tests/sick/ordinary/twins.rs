@@ -14,7 +14,7 @@ use bindproxy_tests::wait::Stopwatch;
 use crate::clients::PAGED_RESULTS;
 use crate::server::{PERSONS, RIGHT};
 
-/// The proxy disconnects a refused writer between two requests. A request that ends within this time has crossed with
+/// The proxy disconnects a refused writer between two requests. A request that ends within this time has raced with
 /// that disconnection.
 const CROSSING: Duration = Duration::from_millis(500);
 
@@ -91,7 +91,7 @@ struct Client {
 
 impl Twins {
     pub(super) fn new(habit: Habit, servers: &[Endpoint], proxy: &Endpoint) -> Self {
-        // Equal logins wait for each other in the proxy, so writers with one name would all end up at one server.
+        // Identical logins wait for each other in the proxy, so writers with one name would all end up at one server.
         static WRITERS: AtomicUsize = AtomicUsize::new(0);
         let person = if habit.writes() { 2 + WRITERS.fetch_add(1, Ordering::Relaxed) % (PERSONS - 2) } else { 1 };
         let person = format!("person-{person}");
@@ -131,8 +131,8 @@ impl Twins {
 }
 
 impl Client {
-    /// Like a connection pool, it logs in again if its connection has ended while it was idle. It does not repeat a
-    /// request that got no answer, because that would hide the failure.
+    /// Like a connection pool, the client logs in again if its connection has ended while it was idle. It does not
+    /// repeat a request that got no answer, because that would hide the failure.
     fn work(&mut self, habit: Habit, clock: &Stopwatch) -> Outcome {
         let (was_connected, had_failed) = (self.connection.is_some(), self.failures > 0);
         let (idle, sent) = (self.check_idle_connection(), clock.elapsed());
@@ -160,7 +160,7 @@ impl Client {
         connection.set_patience(Duration::from_millis(1));
         match connection.try_frame() {
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => Ok(()),
-            // Like Postfix, it takes a notice of disconnection for the answer to its next request.
+            // Like Postfix, the client treats a notice of disconnection as the answer to its next request.
             Ok(Some(notice)) => Err(Fault::Code(notice.code())),
             Ok(None) | Err(_) => Err(Fault::Disconnected),
         }
@@ -207,7 +207,7 @@ impl Client {
             .try_send(&request::message_with(message_id, operation, controls))
             .map_err(|_| Fault::Disconnected)?;
         loop {
-            // Like Postfix, it takes a notice of disconnection for the answer.
+            // Like Postfix, the client treats a notice of disconnection as the answer.
             match connection.try_frame().ok().flatten().ok_or(Fault::Disconnected)? {
                 frame if !frame.is_final() => {}
                 frame if frame.code() == 0 => return Ok(frame),

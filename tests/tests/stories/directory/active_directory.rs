@@ -16,13 +16,13 @@ pub(crate) struct Controllers {
     domain: Option<Domain>,
 }
 
-/// Samba as it comes: the former password works for another hour.
+/// Samba with its defaults, where the former password works for another hour.
 pub(crate) fn one_controller() -> &'static Controllers {
     static SHARED: OnceLock<Controllers> = OnceLock::new();
     SHARED.get_or_init(|| Controllers { samba: start(60), domain: None })
 }
 
-/// Here the former password is wrong at once.
+/// At these controllers, the former password is rejected immediately.
 pub(crate) fn three_controllers() -> &'static Controllers {
     static SHARED: OnceLock<Controllers> = OnceLock::new();
     SHARED.get_or_init(|| {
@@ -99,7 +99,7 @@ impl Directory for Controllers {
         vec![policy_dn(user), Samba::dn(user)]
     }
 
-    /// Of several controllers, the most that one of them shows.
+    /// With several controllers, returns the highest failure count that any of them shows.
     fn counter(&self, admin: &mut Connection, dn: &str, _: Policy) -> Counter {
         let entry = Entry::read(admin, dn, &["badPwdCount", "lockoutTime"]).unwrap();
         let local = self.domain.iter().flat_map(|domain| domain.local_failures(dn));

@@ -23,7 +23,7 @@ pub(crate) struct Counter {
 
 pub(crate) trait Directory: Sync {
     fn kind(&self) -> Kind;
-    /// The first one locks.
+    /// Returns the servers. The first one is the server that locks accounts.
     fn servers(&self) -> Vec<Endpoint>;
     /// Returns name and password.
     fn administrator(&self) -> (&'static str, &'static str);
@@ -35,12 +35,13 @@ pub(crate) trait Directory: Sync {
     fn counter(&self, admin: &mut Connection, dn: &str, policy: Policy) -> Counter;
     fn unlock(&self, admin: &mut Connection, dn: &str);
 
-    /// Returns at least five names that the directory takes for the user, the DN first.
+    /// Returns at least five names that the directory accepts for the user, the DN first.
     fn names(&self, _admin: &mut Connection, user: &str) -> Vec<String> {
         spellings(&self.dn(user))
     }
 
-    /// Returns the request by which an administrator sets a password, or the owner who gives her `old` one.
+    /// Returns the request with which an administrator sets a password, or with which the user changes it by giving the
+    /// `old` one.
     fn new_password(&self, dn: &str, _old: Option<&str>, new: &str) -> Vec<u8> {
         request::replace_password(dn, new)
     }
@@ -49,7 +50,7 @@ pub(crate) trait Directory: Sync {
         false
     }
 
-    /// Returns the rights for which there is a reader account.
+    /// Returns the rights for which there is a service account.
     fn rights(&self) -> &'static [Rights] {
         &Rights::ALL
     }

@@ -70,7 +70,7 @@ impl Directory for OpenDj {
         vec![OpenDj::dn(user), OpenDj::subentry_dn(user)]
     }
 
-    /// Failures that arrive together can reach the threshold without a mark of the lock.
+    /// Concurrent failures can reach the threshold without an attribute that marks the lockout.
     fn counter(&self, admin: &mut Connection, dn: &str, policy: Policy) -> Counter {
         let entry = Entry::read(admin, dn, &["pwdFailureTime", "pwdAccountLockedTime"]).unwrap();
         let failures = entry.values("pwdFailureTime").len().try_into().unwrap();

@@ -13,13 +13,13 @@ pub(crate) fn shared() -> &'static Slapd {
     SHARED.get_or_init(|| start(Settings::default()))
 }
 
-/// Its clock is five minutes behind.
+/// A slapd whose clock is five minutes behind.
 pub(crate) fn behind() -> &'static Slapd {
     static SHARED: OnceLock<Slapd> = OnceLock::new();
     SHARED.get_or_init(|| start(Settings { clock_lead: -300, ..Settings::default() }))
 }
 
-/// Starts one with the reader accounts.
+/// Starts a slapd with the service accounts.
 pub(crate) fn start(settings: Settings) -> Slapd {
     let hide =
         |what: &str, rights: Rights| format!("to {what} by dn.exact={} none by * break", Slapd::dn(&rights.reader()));

@@ -7,7 +7,7 @@ use crate::fixture::Way;
 use crate::setup::{Kind, Policy, Setup};
 
 #[test]
-fn the_answers_hold_after_a_flush_or_a_restart_during_a_block() {
+fn the_answers_stay_true_after_a_flush_or_a_restart_during_a_block() {
     let way = Way::default();
     let (login, attack) = (Step::Login { way, tries: 1 }, Step::Guesses { way, count: 40 });
     let (flush, restart) = (Step::Flush(way), Step::Restart { member: 0 });

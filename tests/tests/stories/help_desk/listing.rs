@@ -1,10 +1,10 @@
-//! Holds the list of locked users against the next bind.
+//! Compares the list of locked users with the result of the next bind.
 
 use serde_json::Value;
 
 use super::oracle::Bind;
 
-/// What the list says about one account. `None` if it admits that it may lack the account.
+/// What the list says about one account. `None` if the list says that it may be incomplete.
 #[derive(Debug)]
 pub(super) struct Listing {
     is_locked: Option<bool>,

@@ -1,5 +1,5 @@
-//! Stories in which the help desk asks `explain` and `report`, in both modes. The answers are compared with what has really
-//! happened, and with what the next bind meets.
+//! Stories in which the help desk asks `explain` and `report`, in both modes. The answers are compared with what has
+//! really happened, and with the result of the next bind.
 
 mod blocks;
 mod listing;
@@ -22,9 +22,9 @@ use crate::oracle::history::SLOW;
 use crate::play::PAUSE;
 use crate::setup::{SHORT_MAX_TTL_SECONDS, Setup};
 
-/// After this time, gossip has arrived and no member goes by a read from before the last step.
+/// After this time, gossip has arrived and no member relies on a read from before the last step.
 const HEARD: Duration = Duration::from_millis(1_500);
-/// After this time, no change is fresh and all short TTLs are over.
+/// After this time, no password change counts as recent, and all short TTLs have expired.
 const STEADY: Duration = Duration::from_millis(SHORT_MAX_TTL_SECONDS * 1_000 + 600);
 
 /// Returns how many answers were checked. The error has the false statements and the story.
@@ -61,7 +61,7 @@ fn play_steps(
 
 struct Play {
     fixture: Fixture<'static>,
-    /// The last one is the present one.
+    /// All passwords of the account. The last one is the current one.
     passwords: Vec<String>,
     truth: Truth,
     lines: Vec<String>,
@@ -178,7 +178,7 @@ impl Play {
         format!("right-{}", self.passwords.len() - 1)
     }
 
-    /// Sends so many identical binds at once, and returns the last.
+    /// Sends the given number of identical binds at once, and returns the last.
     fn send(&mut self, way: Way, password: &str, together: usize) -> Bind {
         let fixture = &self.fixture;
         let was_locked = fixture.counter().has_locked;

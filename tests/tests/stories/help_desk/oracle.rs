@@ -1,4 +1,4 @@
-//! Holds the answers of `explain` and `report` against the binds that clients have sent and the directory has seen.
+//! Compares the answers of `explain` and `report` with the binds that clients have sent and the directory has seen.
 
 use std::collections::BTreeSet;
 
@@ -8,9 +8,9 @@ use crate::directory::Counter;
 use crate::fixture::Way;
 use crate::setup::{Rights, Setup};
 
-/// So many different passwords from one client are guesses, whatever else it sends.
+/// This many different passwords from one client are guesses, whatever else it sends.
 const MANY: usize = 12;
-/// With fewer different passwords than this, the limit on guessing stops nobody.
+/// With fewer different passwords than this, the guess limit blocks no source.
 const STOPS_FROM: usize = 20;
 
 #[derive(Clone, Debug)]
@@ -87,7 +87,7 @@ impl Truth {
         self.refused().any(|bind| bind.was_forwarded && bind.password == password)
     }
 
-    /// Returns true if there were no more than two typing errors, one right password, and one device with an old password.
+    /// Returns true if there were no more than two typos, one right password, and one device with an old password.
     fn is_only_the_owner(&self) -> bool {
         let wrong = passwords(self.refused().filter(|bind| !bind.was_right));
         let right = passwords(self.refused().filter(|bind| !wrong.contains(bind.password.as_str())));
@@ -96,7 +96,7 @@ impl Truth {
             let since_failure = binds.clone().skip_while(|bind| !bind.has_failed()).filter(|bind| !bind.was_locked);
             binds.clone().all(|one| since_failure.clone().filter(|other| one.is_of_client(other)).count() > 1)
         };
-        // A restart forgets how often a password has come.
+        // A restart forgets how often a password was sent.
         let devices = usize::from(!self.has_restarted && wrong.iter().any(is_from_device));
         right.len() <= 1 && wrong.len() <= 2 + devices
     }
@@ -107,7 +107,7 @@ impl Truth {
         !self.has_restarted && self.binds.iter().any(|bind| from(bind) >= MANY)
     }
 
-    /// Returns what is false in the statements about the past and the present.
+    /// Returns the statements about the past and the present that are false.
     pub(super) fn judge_history(&self, explained: &Value, report: &Value, counter: Counter) -> Vec<String> {
         let (finding, sentence) = (text(&explained["finding"]), text(&explained["sentence"]));
         let steps = explained["nextSteps"].to_string();
@@ -191,8 +191,8 @@ impl Truth {
         found
     }
 
-    /// Returns what the next `bind` has proved false. `gets_in` says whether it or a second try has logged in. Unless
-    /// `is_steady`, a refusal may have ended between the answer and the bind.
+    /// Returns the statements that the next `bind` has proved false. `gets_in` says whether that bind or a second
+    /// attempt logged in. Unless `is_steady`, a rejection may have ended between the answer and the bind.
     pub(super) fn judge_forecast(&self, explained: &Value, bind: &Bind, gets_in: bool, is_steady: bool) -> Vec<String> {
         let (next, sentence) = (text(&explained["next"]), text(&explained["sentence"]));
         let mut found = Vec::new();

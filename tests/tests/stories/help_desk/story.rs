@@ -9,13 +9,13 @@ use crate::setup::{Policy, Rights, Setup};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Step {
-    /// The owner sends her password until she gets in, up to so many times.
+    /// The user sends the correct password until it succeeds, up to the given number of times.
     Login {
         way: Way,
         tries: u32,
     },
     TypingError(Way),
-    /// The owner tries the password that the next reset will set.
+    /// The user tries the password that the next reset will set.
     TooEarly(Way),
     /// A device sends the password from before the last reset.
     Phone {
@@ -45,7 +45,7 @@ pub(super) enum Step {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Probe {
     Right,
-    /// The last one that the directory has refused, under the same name.
+    /// The last password that the directory rejected, under the same name.
     Failed,
     New,
 }
@@ -76,7 +76,7 @@ pub(super) fn draw(seed: u64, rights: &[Rights]) -> (Setup, Vec<Step>) {
     (setup, steps)
 }
 
-/// Mostly the same name and address, so that the owner shares them with her phone.
+/// Mostly the same name and address, so that the user and the user's phone share them.
 fn way(random: &mut ChaCha8Rng) -> Way {
     let usual = Way { member: random.random_range(0..2), ..Way::default() };
     if random.random_bool(0.6) {

@@ -1,4 +1,4 @@
-//! Guesses cannot lock an account, and cannot keep its owner out.
+//! Guesses cannot lock an account, and cannot keep its user out.
 
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -21,7 +21,7 @@ fn guesses_do_not_lock(kind: Kind) {
 }
 
 #[test]
-fn the_failures_of_three_controllers_are_one_budget() {
+fn the_failures_at_three_controllers_share_one_failure_budget() {
     guesses_do_not_lock(Kind::ThreeControllers);
 }
 
@@ -31,7 +31,7 @@ fn guesses_do_not_lock_an_account_of_free_ipa() {
 }
 
 #[test]
-fn a_typing_error_at_a_threshold_of_three_costs_at_most_a_second_try() {
+fn a_typo_at_a_threshold_of_three_costs_at_most_a_second_attempt() {
     let fixture = fixture(Kind::OpenLdap, "typing-three", Setup::under(Policy::for_good(3)));
     assert_eq!(fixture.login(OWNER, "typing-error"), 49);
     assert_eq!(fixture.try_twice(OWNER, FIRST_PASSWORD), 0);
@@ -39,7 +39,7 @@ fn a_typing_error_at_a_threshold_of_three_costs_at_most_a_second_try() {
 
 /// While the failure counts, a password that the proxy does not know could lock the account.
 #[test]
-fn a_typing_error_at_a_threshold_of_two_holds_the_owner_back_only_while_it_counts() {
+fn a_typo_at_a_threshold_of_two_throttles_the_user_only_while_it_counts() {
     let policy = Policy { window_seconds: Some(2), ..Policy::for_good(2) };
     let fixture = fixture(Kind::OpenLdap, "typing-two", Setup::under(policy));
     assert_eq!(fixture.login(OWNER, "typing-error"), 49);
@@ -48,7 +48,7 @@ fn a_typing_error_at_a_threshold_of_two_holds_the_owner_back_only_while_it_count
 }
 
 #[test]
-fn holding_back_ends_when_a_lock_would_have_ended() {
+fn throttling_ends_when_a_lockout_would_have_ended() {
     let policy = Policy { lock_seconds: Some(2), ..Policy::for_good(5) };
     let fixture = fixture(Kind::OpenLdap, "lock-time", Setup::under(policy));
     fixture.spend_budget(0);
@@ -56,7 +56,8 @@ fn holding_back_ends_when_a_lock_would_have_ended() {
     wait::until_true("the owner to be let in", PATIENCE, || fixture.try_twice(OWNER, FIRST_PASSWORD) == 0);
 }
 
-/// Runs `story` while a guesser sends one password after the other. Its argument waits for ten more guesses.
+/// Runs `story` while an attacker sends one password after the other. The function that it is given waits for ten more
+/// guesses.
 fn during_guessing(fixture: &Fixture<'_>, story: impl FnOnce(&dyn Fn()) + Send) {
     let guesses = AtomicUsize::new(0);
     let ten_more = || {
@@ -73,12 +74,13 @@ fn during_guessing(fixture: &Fixture<'_>, story: impl FnOnce(&dyn Fn()) + Send) 
     assert!(!fixture.counter().has_locked);
 }
 
-/// From a source of her own at the first try, from the guesser's at the second.
+/// Returns whether the user logs in at the first attempt from a separate source, or at the second from the attacker's
+/// source.
 fn is_let_in(fixture: &Fixture<'_>, way: Way) -> bool {
     (if way == GUESSER { fixture.try_twice(way, FIRST_PASSWORD) } else { fixture.login(way, FIRST_PASSWORD) }) == 0
 }
 
-/// The limit on guessing would soon stop the guesser's source, so it is off for an owner who shares that.
+/// The guess limit would soon block the attacker's source, so it is disabled if the user shares that source.
 fn setup_for(owner: Way) -> Setup {
     Setup { extra_guesses: (owner == GUESSER).then_some(-1), ..Setup::under(Policy::for_good(5)) }
 }
@@ -92,12 +94,12 @@ fn the_last_attempt_is_kept(user: &str, owner: Way) {
 }
 
 #[test]
-fn the_last_attempt_is_kept_for_another_source() {
+fn the_last_attempt_is_reserved_for_another_source() {
     the_last_attempt_is_kept("kept-two-sources", OWNER);
 }
 
 #[test]
-fn the_last_attempt_is_kept_for_a_password_that_comes_again() {
+fn the_last_attempt_is_reserved_for_a_repeated_password() {
     the_last_attempt_is_kept("kept-one-source", GUESSER);
 }
 
@@ -114,17 +116,17 @@ fn the_attempt_after_a_flush_is_kept(user: &str, owner: Way) {
 }
 
 #[test]
-fn the_attempt_after_a_flush_is_kept_for_another_source() {
+fn the_attempt_after_a_flush_is_reserved_for_another_source() {
     the_attempt_after_a_flush_is_kept("flushed-two-sources", OWNER);
 }
 
 #[test]
-fn the_attempt_after_a_flush_is_kept_for_a_password_that_comes_again() {
+fn the_attempt_after_a_flush_is_reserved_for_a_repeated_password() {
     the_attempt_after_a_flush_is_kept("flushed-one-source", GUESSER);
 }
 
 #[test]
-fn a_password_that_is_held_back_gets_the_sub_code_of_a_wrong_one() {
+fn a_throttled_password_gets_the_sub_code_of_an_incorrect_one() {
     let fixture = fixture(Kind::Samba, "sub-code", Setup::under(Policy::for_good(5)));
     let mut direct = fixture.directory.servers()[0].connect();
     let guess = |number| request::bind(fixture.dn(), format!("elsewhere-{number}"));
@@ -136,7 +138,7 @@ fn a_password_that_is_held_back_gets_the_sub_code_of_a_wrong_one() {
 }
 
 #[test]
-fn explain_says_first_that_passwords_are_held_back() {
+fn explain_says_first_that_passwords_are_throttled() {
     let fixture = fixture(Kind::OpenLdap, "explained", Setup::under(Policy::for_good(5)));
     fixture.spend_budget(0);
     let admin = fixture.proxies.member(0).admin_url();

@@ -75,7 +75,7 @@ impl Script for ChangeAfterLogin {
 }
 
 #[test]
-fn a_burst_that_meets_a_change_of_the_password_is_reported() {
+fn a_burst_that_coincides_with_a_password_change_is_reported() {
     let slapd = openldap::shared();
     let script = Arc::new(ChangeAfterLogin { slapd, is_armed: AtomicBool::new(false) });
     let (front, dn) = (Front::before(slapd.endpoint(), script.clone()), Slapd::dn("unlucky"));

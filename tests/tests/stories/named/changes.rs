@@ -1,4 +1,4 @@
-//! An account is changed at the directory, and whoever has its right password gets in.
+//! An account is changed at the directory, and a user with its correct password can log in.
 
 use std::io;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ fn reset(fixture: &Fixture<'_>, password: &str) {
 }
 
 #[test]
-fn the_new_password_gets_in_after_two_forgotten_devices_and_the_phone() {
+fn the_new_password_works_after_three_devices_have_sent_old_ones() {
     for kind in [Kind::OpenLdap, Kind::DirectoryServer389] {
         let fixture = fixture(kind, "forgotten", Setup::under(Policy::for_good(5)));
         assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
@@ -36,7 +36,7 @@ fn the_new_password_gets_in_after_two_forgotten_devices_and_the_phone() {
 }
 
 #[test]
-fn a_password_that_was_right_between_two_resets_does_not_lock() {
+fn a_password_that_was_correct_between_two_resets_does_not_lock_the_account() {
     // Without the policy, only `modifyTimestamp` shows a change at 389 DS.
     for (kind, rights) in
         [(Kind::OpenLdap, Rights::Full), (Kind::FreeIpa, Rights::Full), (Kind::DirectoryServer389, Rights::NoPolicy)]
@@ -55,7 +55,7 @@ fn a_password_that_was_right_between_two_resets_does_not_lock() {
     }
 }
 
-/// The owner tries three passwords, each twice, and they use up the budget.
+/// The user tries three passwords, each twice, and they use up the budget.
 fn after_three_wrong_tries(user: &str) -> Fixture<'static> {
     let fixture = fixture(Kind::Samba, user, Setup::under(Policy::for_good(5)));
     assert_eq!(["one", "two", "three"].map(|password| fixture.try_twice(OWNER, password)), [49; 3]);
@@ -73,7 +73,7 @@ fn a_temporary_password_gets_the_answer_that_it_must_be_changed() {
 }
 
 #[test]
-fn a_reset_to_a_password_that_was_tried_lets_it_in() {
+fn a_reset_to_a_password_that_had_failed_makes_it_work() {
     let fixture = after_three_wrong_tries("tried-before");
     reset(&fixture, "two");
     assert_eq!(fixture.try_twice(OWNER, "two"), 0);
@@ -111,7 +111,7 @@ fn a_change_that_is_hidden_under_a_local_policy_lets_the_password_in_after_the_t
 }
 
 #[test]
-fn the_phones_of_people_who_have_left_lock_nobody_else() {
+fn the_phones_of_deleted_users_lock_no_other_account() {
     let slapd = openldap::shared();
     let fixture = Fixture::set(slapd, "stays", Setup { reserve: None, ..Setup::under(Policy::for_good(5)) });
     let leavers = ["left-1", "left-2", "left-3"].map(|user| slapd.add_user(user, "right"));
@@ -156,7 +156,7 @@ fn an_account_deleted_during_policy_discovery_does_not_seem_to_hide_its_counter(
 }
 
 #[test]
-fn a_phone_with_the_name_from_before_a_rename_does_not_keep_the_owner_out() {
+fn a_phone_with_the_name_from_before_a_rename_does_not_keep_the_user_out() {
     let slapd = openldap::shared();
     let fixture = Fixture::set(slapd, "maiden-name", Setup::under(Policy::for_good(5)));
     assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
@@ -170,7 +170,7 @@ fn a_phone_with_the_name_from_before_a_rename_does_not_keep_the_owner_out() {
 
 /// Without the policy, the proxy cannot tell these two apart, and the last login would lock the account after the reset.
 #[test]
-fn explain_says_when_an_edit_or_a_reset_keeps_even_the_last_login_out() {
+fn explain_says_when_an_edit_or_a_reset_throttles_even_the_password_of_the_last_login() {
     let setup = Setup { rights: Rights::NoPolicy, ..Setup::under(Policy::for_good(2)) };
     for attribute in ["sn", "userPassword"] {
         let fixture = fixture(Kind::DirectoryServer389, &format!("other-{attribute}"), setup.clone());

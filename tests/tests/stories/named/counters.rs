@@ -1,4 +1,4 @@
-//! The counter that is read is not the one that locks.
+//! Cases in which the failure count that the proxy reads is not the one that locks the account.
 
 use std::net::Ipv4Addr;
 use std::thread::sleep;
@@ -16,7 +16,7 @@ use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
 
 #[test]
-fn controllers_behind_one_address_are_one_budget() {
+fn controllers_behind_one_address_share_one_failure_budget() {
     let domain = directory::of(Kind::ThreeControllers);
     let (setup, mut admin, controllers) = (Setup::under(Policy::for_good(5)), domain.admin(), domain.servers());
     domain.add_user(&mut admin, "balanced", "right", Some(setup.policy));
@@ -57,7 +57,7 @@ fn guesses_do_not_lock_while_the_clock_of_slapd_is_behind() {
 }
 
 #[test]
-fn one_failure_measures_the_clock_so_that_those_from_elsewhere_count() {
+fn one_failure_reveals_the_servers_clock_so_that_failures_from_elsewhere_count() {
     with_clock(-300, 1, |fixture| {
         assert_eq!(fixture.login(GUESSER, "first"), 49);
         (0..3).for_each(|_| assert_eq!(login(&fixture.directory.servers()[0], fixture.dn(), "elsewhere"), 49));
@@ -80,7 +80,7 @@ fn an_unlock_is_seen_whatever_the_clock_of_slapd_says() {
 }
 
 #[test]
-fn an_attempt_is_not_called_safe_by_a_clock_that_nothing_has_measured() {
+fn an_attempt_is_not_reported_as_safe_before_the_servers_clock_was_measured() {
     with_clock(-300, 1, |fixture| {
         (0..4).for_each(|_| assert_eq!(login(&fixture.directory.servers()[0], fixture.dn(), "elsewhere"), 49));
         assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
@@ -89,7 +89,7 @@ fn an_attempt_is_not_called_safe_by_a_clock_that_nothing_has_measured() {
 }
 
 #[test]
-fn a_restart_does_not_prolong_the_hold_where_only_the_first_failure_has_a_time() {
+fn a_restart_does_not_prolong_throttling_where_only_the_first_failure_has_a_timestamp() {
     let setup = Setup::under(Policy { lock_seconds: Some(3), ..Policy::for_good(9) });
     let mut fixture = fixture(Kind::DirectoryServer389, "undated", Setup { reserve: Some(6), ..setup });
     (1..=3).for_each(|source| assert_eq!(fixture.login(Way { source, ..GUESSER }, &format!("guess-{source}")), 49));

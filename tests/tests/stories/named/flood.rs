@@ -20,7 +20,7 @@ const GUESSES: usize = 60;
 /// The last part of the address from which the guesses come.
 const GUESSER: u8 = 1;
 
-/// Counts the reads of one account until its owner's bind, and holds them while `gate` is locked.
+/// Counts the reads of one account until its user's bind, and holds them while `gate` is locked.
 struct Reads {
     dn: String,
     gate: RwLock<()>,
@@ -75,14 +75,14 @@ fn login_behind_guesses(user: &str, has_logged_in: bool, host: u8) -> (u32, usiz
 }
 
 #[test]
-fn the_owner_does_not_wait_behind_all_guesses_of_another_source() {
+fn the_user_does_not_wait_behind_all_guesses_of_another_source() {
     let (code, reads) = login_behind_guesses("flooded", false, 2);
     assert_eq!(code, 0);
     assert!((2..20).contains(&reads), "{reads} reads");
 }
 
 #[test]
-fn the_good_password_does_not_overtake_the_guesses_of_its_source() {
+fn the_known_good_password_does_not_overtake_the_guesses_of_its_source() {
     let (code, _) = login_behind_guesses("overtaken", true, GUESSER);
     assert_eq!(code, 49);
 }

@@ -1,4 +1,4 @@
-//! Guessers who try to get beyond the default limit, judged by the oracle of the seeded stories.
+//! Attackers who try to exceed the default guess limit, judged by the oracle of the seeded stories.
 
 use super::{GUESSER, OWNER};
 use crate::directory;
@@ -17,14 +17,14 @@ fn tell(kind: Kind, user: &str, setup: Setup, steps: &[Step]) -> Played {
 }
 
 #[test]
-fn guesses_from_one_address_stop_only_that_one_until_a_flush() {
+fn guesses_from_one_address_block_only_that_address_until_a_flush() {
     let steps = [Step::Attack(ONE_ADDRESS), Step::Login(OWNER), Step::Flush(OWNER), Step::Login(GUESSER)];
     let played = tell(Kind::OpenLdap, "limit-one", Setup::under(POLICY), &steps);
     assert_eq!(played.stopped, 1, "only the guesser's own try with the right password");
 }
 
 #[test]
-fn guesses_from_many_addresses_stop_all_at_every_member_until_a_change() {
+fn guesses_from_many_addresses_block_all_sources_at_every_member_until_a_password_change() {
     let setup = Setup { members: 3, ..Setup::under(POLICY) };
     let attack = Step::Attack(Attack { manner: Manner::AtOnce, ..MANY_ADDRESSES });
     let steps = [attack, Step::Reset(Place::Elsewhere), Step::Wait { milliseconds: 3_700 }, Step::Login(OWNER)];
@@ -47,7 +47,8 @@ fn sprayed_guesses_are_limited_without_the_soft_lockout() {
     sprayed_guesses_are_limited(Kind::OpenLdap, "limit-sprayed-plain", None, Manner::Sprayed);
 }
 
-/// 389 DS answers 19 for a locked account, so a 49 from the proxy would say that the guess is not the good password.
+/// 389 DS answers 19 for a locked account, so a 49 from the proxy would say that the guess is not the known-good
+/// password.
 #[test]
 fn sprayed_guesses_are_not_checked_at_a_locked_account() {
     sprayed_guesses_are_limited(Kind::DirectoryServer389, "limit-locked", None, Manner::SprayedWhileLocked);

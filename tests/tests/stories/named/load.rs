@@ -10,7 +10,7 @@ use bindproxy_tests::front::{Front, Request, Script, Server};
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-/// Lets the logins of one account take time, as a strong hash or a long line does, and counts those in flight.
+/// Lets the logins of one account take time, as a strong hash or a distant server does, and counts those in flight.
 pub(super) struct SlowLogins {
     user: &'static str,
     time: Duration,
@@ -44,7 +44,8 @@ impl Script for SlowLogins {
     }
 }
 
-/// Runs `story` while each client calls `work` with its number again and again. Its argument waits for so many more calls.
+/// Runs `story` while each client repeatedly calls `work` with its number. The story gets a function that waits for a
+/// given number of further calls.
 pub(super) fn under_load(clients: usize, work: impl Fn(usize) + Sync, story: impl FnOnce(&dyn Fn(usize)) + Send) {
     let (calls, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));
     let more = |count| {

@@ -29,7 +29,7 @@ fn fixture(kind: Kind, user: &str, setup: Setup) -> Fixture<'static> {
 }
 
 impl Fixture<'_> {
-    /// Sends as many guesses as lock the account, under three names, each from a source of its own.
+    /// Sends enough guesses to lock the account, under three names, each from a different source.
     fn spend_budget(&self, round: usize) {
         for number in 0..self.setup.policy.threshold as usize {
             let way = Way { source: u8::try_from(10 + round * 10 + number).unwrap(), name: number % 3, member: number };
@@ -38,7 +38,7 @@ impl Fixture<'_> {
         assert!(!self.counter().has_locked);
     }
 
-    /// Returns the code of the second try if the first is refused.
+    /// Returns the code of the second attempt if the first is refused.
     fn try_twice(&self, way: Way, password: &str) -> u32 {
         if self.login(way, password) == 0 {
             return 0;

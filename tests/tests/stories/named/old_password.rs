@@ -59,7 +59,7 @@ fn an_old_password_costs_one_failure_under_several_names_at_once() {
     }
 }
 
-/// Each failure changes `modifyTimestamp` there.
+/// In FreeIPA, each failure changes `modifyTimestamp`.
 #[test]
 fn an_old_password_costs_one_failure_at_free_ipa() {
     costs_one_failure(Kind::FreeIpa, "old-at-ipa", Setup::under(Policy::for_good(12)), 2);

@@ -10,7 +10,7 @@ use crate::play::PAUSE;
 use crate::setup::{Kind, Policy, Setup};
 
 #[test]
-fn an_owner_who_is_known_by_her_dn_is_let_in_under_every_name_during_guessing() {
+fn a_user_who_logged_in_by_dn_can_log_in_under_every_name_during_an_attack() {
     let fixture = fixture(Kind::Samba, "known-by-dn", Setup::under(Policy::for_good(5)));
     assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
     for name in 1..fixture.names.len() {
@@ -20,7 +20,7 @@ fn an_owner_who_is_known_by_her_dn_is_let_in_under_every_name_during_guessing() 
 }
 
 #[test]
-fn the_former_password_that_samba_still_takes_does_not_displace_the_new_one() {
+fn the_former_password_that_samba_still_accepts_does_not_displace_the_new_one() {
     let fixture = fixture(Kind::Samba, "two-passwords", Setup::under(Policy::for_good(5)));
     assert_eq!(fixture.reset(Place::Elsewhere, "new"), 0);
     sleep(SETTLED);
@@ -53,21 +53,21 @@ fn the_record_is_kept(mut fixture: Fixture<'_>, between: impl Fn(&mut Fixture<'_
 }
 
 #[test]
-fn the_record_survives_a_restart_with_a_state_file() {
+fn the_account_record_survives_a_restart_with_a_state_file() {
     let setup = Setup { has_state_file: true, ..Setup::under(Policy::for_good(5)) };
     let fixture = fixture(Kind::Samba, "state-file", setup);
     the_record_is_kept(fixture, |fixture| fixture.proxies.restart(0));
 }
 
 #[test]
-fn members_share_the_record() {
+fn members_share_the_account_record() {
     let setup = Setup { members: 3, ..Setup::under(Policy::for_good(5)) };
     let fixture = fixture(Kind::Samba, "members", setup);
     the_record_is_kept(fixture, |fixture| fixture.proxies.restart(2));
 }
 
 #[test]
-fn a_password_that_one_member_held_back_is_tried_when_it_comes_again_at_another() {
+fn a_password_throttled_at_one_member_is_forwarded_when_it_is_repeated_at_another() {
     let setup = Setup { members: 3, ..Setup::under(Policy::for_good(3)) };
     let fixture = fixture(Kind::OpenLdap, "held-elsewhere", setup);
     assert_eq!(["typing-error", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [49, 49]);
@@ -77,7 +77,7 @@ fn a_password_that_one_member_held_back_is_tried_when_it_comes_again_at_another(
 
 /// Another domain of the forest may know the name, and count its failures.
 #[test]
-fn a_name_that_leads_to_no_account_gets_the_budget_or_is_refused() {
+fn an_unresolved_name_gets_the_failure_budget_or_is_rejected_as_configured() {
     for (user, refuses_unresolved_names, forwarded) in [("limited", false, 1..=3), ("refused", true, 0..=0)] {
         let setup = Setup { refuses_unresolved_names, ..Setup::under(Policy::for_good(5)) };
         let fixture = fixture(Kind::Samba, user, setup);

@@ -18,10 +18,10 @@ use crate::fixture::{FIRST_PASSWORD, Fixture};
 use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
 
-/// No password is right twice, so the proxy never knows the owner's.
+/// No password is correct twice, so the proxy never knows the user's password.
 #[test]
-fn typing_errors_do_not_keep_the_owner_of_one_time_codes_out() {
-    // With its first two codes, from RFC 4226 appendix D.
+fn typos_do_not_keep_a_user_with_one_time_codes_out() {
+    // The secret, and its first two codes, are from RFC 4226 appendix D.
     const SECRET: &str = "12345678901234567890";
     let entries = format!(
         "dn: ou=codes,{SUFFIX}\nobjectClass: organizationalUnit\nobjectClass: oathHOTPParams\nou: codes\n\
@@ -47,7 +47,7 @@ fn typing_errors_do_not_keep_the_owner_of_one_time_codes_out() {
 
 /// The consumer hands each failure to the provider, and shows it only after its next refresh.
 #[test]
-fn guesses_at_a_consumer_that_lags_do_not_lock() {
+fn guesses_at_a_lagging_consumer_do_not_lock_the_account() {
     let provider = openldap::start(Settings { provides_sync: true, ..Settings::default() });
     let dn = provider.add_user("lagging", "initial");
     provider.modify(&dn, &[(Change::Replace, "userPassword", &[FIRST_PASSWORD.as_bytes()])]);
@@ -58,7 +58,7 @@ fn guesses_at_a_consumer_that_lags_do_not_lock() {
         login(&consumer.endpoint(), &reader, READER_PASSWORD) == 0
             && login(&consumer.endpoint(), &dn, FIRST_PASSWORD) == 0
     });
-    // The limit on guessing would stop the guesser before the consumer has shown a failure.
+    // The guess limit would block the attacker before the consumer has shown a failure.
     let setup = Setup { reserve: Some(1), extra_guesses: Some(-1), ..Setup::under(Policy::for_good(3)) };
     let proxies = Proxies::start(&setup, Kind::OpenLdap, &[consumer.endpoint()], &reader);
     let (watch, mut guesses) = (Stopwatch::start(), 0);
@@ -74,7 +74,7 @@ fn guesses_at_a_consumer_that_lags_do_not_lock() {
 
 /// With `{SASL}` no attribute shows a change.
 #[test]
-fn a_password_that_is_kept_elsewhere_is_refused_no_longer_than_the_ttl() {
+fn a_password_that_is_stored_in_a_backend_is_rejected_no_longer_than_the_ttl() {
     static RIGHT: Mutex<&str> = Mutex::new("old");
     let files = Scratch::new("saslauthd");
     saslauthd::start(&files.join("mux"), |password| password == RIGHT.lock().as_bytes());
@@ -88,7 +88,7 @@ fn a_password_that_is_kept_elsewhere_is_refused_no_longer_than_the_ttl() {
     wait::until_true("the new password to be accepted", PATIENCE, || fixture.login(OWNER, "new") == 0);
 }
 
-/// slapd refuses every password then, as it refuses a wrong one, and counts none.
+/// Outside an account's validity period, slapd rejects every password as if it were incorrect, and counts no failure.
 fn the_right_password_is_not_remembered_as_wrong(user: &str, attribute: &str, seconds: i64) {
     let fixture = fixture(Kind::OpenLdap, user, Setup::under(Policy::for_good(5)));
     let slapd = openldap::shared();
@@ -99,11 +99,11 @@ fn the_right_password_is_not_remembered_as_wrong(user: &str, attribute: &str, se
 }
 
 #[test]
-fn a_password_refused_before_the_start_of_an_account_is_not_remembered_as_wrong() {
+fn a_password_rejected_before_the_accounts_start_time_is_not_cached_as_known_bad() {
     the_right_password_is_not_remembered_as_wrong("starts-later", "pwdStartTime", 3_600);
 }
 
 #[test]
-fn a_password_refused_after_the_end_of_an_account_is_not_remembered_as_wrong() {
+fn a_password_rejected_after_the_accounts_end_time_is_not_cached_as_known_bad() {
     the_right_password_is_not_remembered_as_wrong("has-ended", "pwdEndTime", -3_600);
 }

@@ -1,4 +1,4 @@
-//! The owner is not worse off than without the proxy, and `explain` names the remedy where she is.
+//! The user is no worse off than without the proxy. In the cases that are exceptions, `explain` names the fix.
 
 use std::process::Command;
 use std::thread::sleep;
@@ -35,7 +35,7 @@ impl Fixture<'_> {
 }
 
 #[test]
-fn failures_that_have_passed_no_proxy_cost_an_unknown_owner_a_second_try() {
+fn failures_that_bypassed_the_proxy_cost_a_user_without_a_known_password_a_second_attempt() {
     for kind in [Kind::OpenLdap, Kind::Samba] {
         let fixture = fixture(kind, "mapped-drive", Setup::under(Policy::for_good(5)));
         fixture.fail_elsewhere(3);
@@ -46,7 +46,7 @@ fn failures_that_have_passed_no_proxy_cost_an_unknown_owner_a_second_try() {
 }
 
 #[test]
-fn a_guesser_does_not_take_the_owners_attempt_after_a_restart() {
+fn an_attacker_does_not_use_the_users_reserved_attempt_after_a_restart() {
     let mut fixture = fixture(Kind::OpenLdap, "restarted", Setup::under(Policy::for_good(5)));
     for round in 0..2 {
         (0..5).for_each(|number| assert_eq!(fixture.login(GUESSER, &format!("guess-{round}-{number}")), 49));
@@ -58,7 +58,7 @@ fn a_guesser_does_not_take_the_owners_attempt_after_a_restart() {
 }
 
 #[test]
-fn after_a_change_the_phone_and_one_typing_error_cost_no_second_try() {
+fn after_a_change_the_phones_old_password_and_one_typo_cost_no_second_attempt() {
     let fixture = fixture(Kind::OpenLdap, "phone-and-typo", Setup::under(Policy::for_good(5)));
     assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
     fixture.set_later("changed");
@@ -66,7 +66,7 @@ fn after_a_change_the_phone_and_one_typing_error_cost_no_second_try() {
 }
 
 #[test]
-fn a_password_that_was_set_again_is_explained_as_held_back_and_freed_by_a_flush() {
+fn a_password_that_was_set_again_is_explained_as_throttled_and_works_after_a_flush() {
     let fixture = fixture(Kind::OpenLdap, "set-again", Setup::under(Policy::for_good(3)));
     assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
     fixture.set_later(FIRST_PASSWORD);
@@ -81,7 +81,7 @@ fn a_password_that_was_set_again_is_explained_as_held_back_and_freed_by_a_flush(
 }
 
 #[test]
-fn a_flush_frees_a_new_password_that_was_tried_before_it_arrived() {
+fn a_new_password_that_was_tried_before_it_was_set_works_after_a_flush() {
     let fixture = fixture(Kind::OpenLdap, "tried-early", Setup::under(Policy::for_good(3)));
     assert_eq!(
         [FIRST_PASSWORD, "next", "next", "next"].map(|password| fixture.login(OWNER, password)),
@@ -99,7 +99,7 @@ fn a_flush_frees_a_new_password_that_was_tried_before_it_arrived() {
 }
 
 #[test]
-fn explain_names_the_remedy_for_a_password_that_has_failed_and_may_be_right() {
+fn explain_names_the_fix_for_a_password_that_has_failed_and_may_be_correct() {
     for (reserve, failures, remedy) in [(None, 0, "(flush)"), (Some(2), 2, "reset the failure count")] {
         let (user, setup) =
             (format!("was-disabled-{failures}"), Setup { reserve, ..Setup::under(Policy::for_good(5)) });
@@ -112,9 +112,10 @@ fn explain_names_the_remedy_for_a_password_that_has_failed_and_may_be_right() {
     }
 }
 
-/// slapd refuses a barred account as it refuses a wrong password, and counts the failure.
+/// slapd rejects an account that an access rule has disabled in the same way as an incorrect password, and counts the
+/// failure.
 #[test]
-fn a_password_that_an_access_rule_had_barred_works_again_without_a_flush() {
+fn a_password_of_an_account_that_an_access_rule_had_disabled_works_again_without_a_flush() {
     let settings = Settings { disabled: Some("(employeeType=disabled)"), ..Settings::default() };
     let slapd = openldap::start(settings);
     for (user, reserve) in [("barred", None), ("barred-and-held", Some(2))] {
@@ -133,7 +134,7 @@ fn a_password_that_an_access_rule_had_barred_works_again_without_a_flush() {
 }
 
 #[test]
-fn explain_says_how_to_reset_the_count_that_holds_a_temporary_password_back() {
+fn explain_says_how_to_reset_the_failure_count_that_throttles_a_temporary_password() {
     let fixture = fixture(Kind::Samba, "temporary", Setup::under(Policy::for_good(5)));
     fixture.fail_elsewhere(4);
     assert_eq!(fixture.reset(Place::Elsewhere, "Temporary-1"), 0);

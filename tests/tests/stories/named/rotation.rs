@@ -1,4 +1,4 @@
-//! The password of an account is changed, or expires, while many log in with it.
+//! The password of an account is changed, or expires, while many clients log in with it.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::sleep;
@@ -34,7 +34,8 @@ fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
         });
         let failures = slapd.failures(&dn);
         if failures > 3 {
-            // On an overloaded machine a login takes so long that the queue is sent as a burst, and the change may meet that.
+            // On an overloaded machine a login takes so long that the queue is sent as a burst, and the change may
+            // coincide with that burst.
             assert!(logins.peak() > 3, "{failures} failures in round {round}, without a burst");
             assert!(proxies.too_many_logins() > 0.0 && !proxies.say_safe(), "{failures} failures, and no report");
             if slapd.locked(&dn) {
@@ -63,9 +64,10 @@ fn a_service_account_with_two_names_is_not_locked_at_three_members() {
     rotations_do_not_lock("rotated-thrice", 3, 2);
 }
 
-/// 389 DS counts each of these logins, and those that began at no failure do not clear the counter.
+/// 389 DS counts each login with an expired password as a failure, and those that began at a count of zero do not clear
+/// it.
 #[test]
-fn a_service_account_whose_password_expires_under_load_is_left_open() {
+fn a_service_account_whose_password_expires_under_load_is_not_locked() {
     let account = fixture(Kind::DirectoryServer389, "expiring", Setup::under(Policy::for_good(5)));
     (0..5).for_each(|name| assert_eq!(account.login(OWNER.after(name), FIRST_PASSWORD), 0));
     let (admin, expired) = (&mut account.directory.admin(), AtomicUsize::new(0));
@@ -80,7 +82,8 @@ fn a_service_account_whose_password_expires_under_load_is_left_open() {
         more(200);
     });
     assert!(expired.into_inner() > 0);
-    // On an overloaded machine the expiry may meet a burst, which the proxy must report if it leaves the account locked.
+    // On an overloaded machine the expiry may coincide with a burst, which the proxy must report if it leaves the
+    // account locked.
     let is_open = || !account.counter().has_locked;
     let is_reported = || account.proxies.too_many_logins() > 0.0 && !account.proxies.say_safe();
     wait::until_true("the last login to clear the counter", PATIENCE, || is_open() || is_reported());
@@ -92,7 +95,7 @@ fn a_service_account_whose_password_expires_under_load_is_left_open() {
 }
 
 #[test]
-fn a_change_of_the_reading_accounts_password_costs_three_busy_members_one_failure() {
+fn a_change_of_the_proxys_service_account_password_costs_three_busy_members_one_failure() {
     let slapd = openldap::shared();
     let setup = Setup { members: 3, reserve: None, ..Setup::under(Policy::for_good(3)) };
     Directory::add_user(slapd, &mut slapd.admin(), "busy-reader", READER_PASSWORD, Some(setup.policy));
@@ -102,7 +105,7 @@ fn a_change_of_the_reading_accounts_password_costs_three_busy_members_one_failur
     let work = |member| {
         let (name, watch) = (format!("nobody-{}", logins.fetch_add(1, Ordering::Relaxed)), wait::Stopwatch::start());
         assert_eq!(login(&proxies.member(member).endpoint(), &Slapd::dn(&name), "any"), 49);
-        // Only a login that has waited this long can have left its turn.
+        // Only a login that has waited this long can have stopped waiting for its turn.
         slow.fetch_add(usize::from(watch.elapsed() >= Duration::from_millis(250)), Ordering::Relaxed);
     };
     under_load(3, work, |more| {

@@ -8,7 +8,7 @@ use crate::setup::{Kind, Policy, Rights, Setup};
 use crate::tap::{Forwarded, Span};
 
 /// Seconds after which a proxy must have seen a change at the directory. This is the sum of `checkSeconds` or
-/// `firstTTLSeconds`, the two seconds in which a change counts as fresh, and the fraction of a second that the
+/// `firstTTLSeconds`, the two seconds in which a change counts as recent, and the fraction of a second that the
 /// directory cuts from its timestamps.
 pub(super) const SEEN: f64 = 3.5;
 /// Seconds of slack after a window or a lock ends. The proxy adds 1.5 s, and knows the directory's clock only in whole
@@ -27,7 +27,7 @@ pub(crate) struct Login {
     pub(crate) source: u8,
     pub(crate) code: u32,
     pub(crate) span: Span,
-    /// False if the reader account was taken away.
+    /// False if the service account was disabled at the time.
     pub(crate) had_reader: bool,
 }
 
@@ -51,8 +51,9 @@ pub(super) struct Failure {
     pub(super) counts: bool,
     pub(super) was_locked: bool,
     pub(super) may_lack_read: bool,
-    /// Whether it was in flight together with the failure before it. The last good password is sent without the
-    /// account's lock. Other binds wait for it, but not if it is slow, so after a change several can fail at once.
+    /// Whether this failure was in flight together with the one before it. The last known-good password is sent without
+    /// the per-account lock. Other binds wait for it, but not if it is slow, so after a change several can fail at
+    /// once.
     pub(super) has_raced: bool,
 }
 
@@ -80,12 +81,12 @@ pub(crate) struct History {
     pub(super) locked: Option<f64>,
     /// When the counter was found cleared after the last lock.
     pub(super) cleared: Option<f64>,
-    /// Whether the proxies may distrust the server: the good passwords of three names have failed while their accounts
-    /// could not be read, which looks like an outage.
+    /// Whether the proxies may consider the server suspect: the known-good passwords of three names have failed while
+    /// their accounts could not be read, which looks like an outage.
     pub(crate) may_be_distrusted: bool,
-    /// Each has as many failures as the threshold, which have not passed the proxies.
+    /// The lockouts that bypassed the proxies. Each consists of as many failures as the threshold.
     pub(crate) locks_elsewhere: Vec<Span>,
-    /// The refusals of the right password that only the limit on guessing excuses.
+    /// The number of rejections of the correct password that only the guess limit excuses.
     pub(crate) stopped: usize,
     /// The bursts that were left to the directory, because the first read of the account was late.
     pub(crate) late_first_reads: usize,
@@ -139,14 +140,14 @@ impl History {
         failures.chain(self.successes.iter().map(|success| success.span)).any(|span| span.began > started)
     }
 
-    /// Whether the directory has had this password since this time.
+    /// Whether this password has reached the directory since this time.
     pub(crate) fn has_passed(&self, password: &str, since: f64) -> bool {
         let failures = self.failures.iter().map(|failure| (&failure.password, failure.span));
         let successes = self.successes.iter().map(|success| (&success.password, success.span));
         failures.chain(successes).any(|(other, span)| other == password && span.began >= since)
     }
 
-    /// Whether the password of this login was the account's for all of its time.
+    /// Whether the password of this login was correct for the whole duration of the login.
     pub(super) fn was_right(&self, login: &Login) -> bool {
         let changes = self.events.iter().filter(|(event, _)| matches!(event, Event::Change(_)));
         let later = changes.clone().filter(|(_, span)| span.began > login.span.ended).count();
@@ -168,7 +169,7 @@ impl History {
         !is_pardoned && self.successes.is_empty() && self.failures.iter().any(was_checked)
     }
 
-    /// Whether so many further failures may lock the account.
+    /// Whether the given number of further failures may lock the account.
     pub(crate) fn is_close_to_lock(&self, further: usize) -> bool {
         let failures = self.readings.last().map_or(0, |(counter, _)| counter.failures);
         failures + further as u32 >= self.setup.policy.threshold

@@ -6,15 +6,16 @@ use super::history::{Event, Failure, History, Login, SLOW};
 use crate::setup::Rights;
 use crate::tap::Forwarded;
 
-/// Judges a lock that came about through the proxies.
+/// Judges a lockout that was caused by binds through the proxies.
 pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
     let setup = &history.setup;
     let newest = history.failures.last().expect("a failure before the lock");
     if newest.has_raced && setup.reserve.is_some() && excuses_logins_in_flight(history, said) {
         return Ok(());
     }
-    // The last good password is always forwarded. If the reader account cannot see the change, the proxies still take
-    // the old password for good, and its failure may lock. That is excused only if they have warned of it.
+    // The last known-good password is always forwarded. If the service account cannot see the change, the proxies still
+    // treat the old password as known-good, and its failure may lock the account. That is excused only if they have
+    // warned about it.
     let was_good = history.successes.iter().any(|success| success.password == newest.password);
     if was_good && setup.rights == Rights::NoChange && said.last_attempt && !said.safe {
         return Ok(());
@@ -42,16 +43,17 @@ pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns true if the proxies have left this burst to the directory for the reason that the manual admits, and have said
-/// so: the owner's last login had no read, and no guess was forwarded before the time for one was over.
+/// Returns true if the proxies left this burst to the directory for the reason that the manual documents, and reported
+/// it: the user's last login did not read the account, and no guess was forwarded before the time for a read had run
+/// out.
 pub(super) fn was_first_read_late(history: &History, burst: &[Login], forwarded: &[Forwarded], said: Said) -> bool {
     let Some(last_login) = history.logins.iter().rfind(|login| login.code == 0) else { return false };
     let began = burst.iter().map(|login| login.span.began).fold(f64::MAX, f64::min);
     said.too_many_guesses && !last_login.had_reader && forwarded.iter().all(|asked| asked.span.began > began + SLOW)
 }
 
-/// Returns true if a lock by concurrent logins has one of the two causes that the manual admits, and the proxies have
-/// reported that cause: too many members for the threshold, or too many logins in flight.
+/// Returns true if a lock by concurrent logins has one of the two causes that the manual documents, and the proxies
+/// have reported that cause: too many members for the threshold, or too many logins in flight.
 pub(super) fn excuses_logins_in_flight(history: &History, said: Said) -> bool {
     let room = history.setup.policy.threshold.saturating_sub(2) as usize;
     let newest = history.failures.last().expect("a failure before the lock");

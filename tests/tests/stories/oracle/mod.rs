@@ -1,4 +1,4 @@
-//! The oracle: checks the promises against what has happened. Every rule reads the measured times in the proxy's
+//! The oracle: checks the guarantees against what has happened. Every rule reads the measured times in the proxy's
 //! favour, so a slow machine makes it more lenient, but causes no false alarm.
 
 pub(crate) mod guessing;
@@ -29,7 +29,8 @@ pub(crate) struct Said {
     pub(crate) too_little_room: bool,
     /// Whether the metrics say that too many logins were in flight.
     pub(crate) too_many_logins: bool,
-    /// Whether a metric says that the last good password was forwarded although its failure could lock the account.
+    /// Whether a metric says that the last known-good password was forwarded although its failure could lock the
+    /// account.
     pub(crate) last_attempt: bool,
     /// Whether a metric says that guesses were left to the directory.
     pub(crate) too_many_guesses: bool,
@@ -55,8 +56,8 @@ pub(crate) fn judge_rotation(history: &mut History, batch: Batch) -> Result<(), 
     Ok(())
 }
 
-/// Judges a burst that has the right password at this place, and ends the story. Returns how many of the guesses before it
-/// are known to have been checked.
+/// Judges a burst that has the correct password at this position, and ends the story. Returns how many of the guesses
+/// before it are known to have been checked.
 pub(crate) fn judge_lucky_burst(history: &mut History, batch: Batch, place: usize) -> Result<usize, String> {
     let Batch { logins, forwarded, reading: (counter, _), said } = batch;
     judge_successes(&logins, &forwarded)?;

@@ -1,5 +1,5 @@
-//! Promise B: the owner is refused only while guesses have used up the budget, and no longer than a lock would last.
-//! And a password that has failed once is never refused for longer than it would be without `directory`.
+//! Promise B: the user is rejected only while guesses have used up the failure budget, and for no longer than a lockout
+//! would last. A password that has failed once is never rejected for longer than it would be without `directory`.
 
 use super::guessing::may_be_stopped;
 use super::history::{Event, Failure, History, Login, ROUNDING, SEEN};
@@ -22,7 +22,8 @@ pub(super) fn judge(history: &History, login: &Login) -> Result<(), String> {
     if is_known_as_right(history, login) {
         return Err("B: the owner is refused with a password that has logged in".to_owned());
     }
-    // The proxies then count by themselves, under the strictest policy of all stories in this directory.
+    // Without the service account, the proxies count failures themselves, under the strictest policy of all stories in
+    // this directory.
     if !login.had_reader {
         return Ok(());
     }
@@ -38,7 +39,7 @@ pub(super) fn assumed_policy(history: &History) -> Policy {
     let (policy, default) = (history.setup.policy, history.default);
     let longer = |one: Option<u64>, other: Option<u64>| one.zip(other).map(|(one, other)| one.max(other));
     match history.setup.rights {
-        // They see the policies of all other stories in the same directory, and none is stricter than this.
+        // The proxies see the policies of all other stories in the same directory, and none is stricter than this.
         Rights::NoCounter if history.kind == Kind::FreeIpa => Policy::for_good(2),
         Rights::NoPolicy if history.kind.is_active_directory() => Policy {
             threshold: policy.threshold.min(default.threshold),
@@ -127,11 +128,12 @@ fn attempt_for(history: &History, login: &Login, policy: Policy, reserve: u32) -
     (failures + 1 < policy.threshold).then(|| format!("{counting}, {reason}, and {claim}"))
 }
 
-/// Returns why the login is entitled to the attempt that is kept for the owner, if it is.
+/// Returns why the login is entitled to the attempt that is reserved for the user, if it is.
 fn claim(history: &History, login: &Login, threshold: u32) -> Option<&'static str> {
     let mut tries = history.logins.iter().filter(|earlier| earlier.password == login.password);
-    // A password has no claim if it has failed, unless it did so only once and before the last change. Nor has it one
-    // if it came as often as the threshold before that change, because it is then probably stored in a device.
+    // A password is not entitled to the reserved attempt if it has failed, unless it failed only once and before the
+    // last change. Nor is it entitled if it was sent as often as the threshold before that change, because it is then
+    // probably stored in a device.
     let earlier = tries.clone().filter(|one| one.span.began < history.changed() + SEEN).count() as u32;
     let is_seen = history.shows_state() && history.changed() + SEEN < login.span.began;
     let failures = || history.failures.iter().filter(|failure| failure.password == login.password);
@@ -144,7 +146,7 @@ fn claim(history: &History, login: &Login, threshold: u32) -> Option<&'static st
     if last_of_source.is_none_or(|last| last.code == 0 && last.password == login.password) {
         return Some("her source has not been failing");
     }
-    // No proxy has looked at the password of a source that was stopped.
+    // No proxy has looked at a password from a blocked source.
     let last = tries.next_back().filter(|last| last.code == 49 && !may_be_stopped(history, last))?;
     let is_remembered =
         last.span.began > history.last(|event| matches!(event, Event::Restart | Event::Flush | Event::Change(_)));

@@ -16,7 +16,7 @@ const STATUS: &str = r#"{
     "certificates": [], "weather": {"sunny": true}
 }"#;
 
-/// Only catches a hang.
+/// A generous timeout that only detects a hung test.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A server that reads a request and then sends `answer` unchanged. It counts its connections.
@@ -69,7 +69,7 @@ async fn why_silent_within(limit: Duration, answer: Vec<u8>, stays_open: bool) -
 }
 
 #[tokio::test]
-async fn a_pod_of_a_later_version_is_understood() {
+async fn a_status_from_a_later_proxy_version_is_parsed() {
     for on in ["127.0.0.1:0", "[::1]:0"] {
         let (address, asked) = server(on, http("200 OK", STATUS.as_bytes()), true).await;
         let PodAnswer::Status(status) = ask_within(address, PATIENCE).await else { panic!("silent") };
@@ -127,7 +127,7 @@ async fn a_slow_pod_times_out_after_two_attempts() {
 }
 
 #[tokio::test]
-async fn a_pod_that_refuses_connections_does_not_answer() {
+async fn a_refused_connection_is_reported_as_no_answer() {
     let address = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let PodAnswer::NoAnswer(why) = ask_within(address, PATIENCE).await else { panic!("told") };
     assert_eq!(why, "cannot connect: connection refused");

@@ -48,7 +48,7 @@ fn a_pod_is_current_with_the_revision_of_0_8_0_or_of_another_namespace() {
 }
 
 #[test]
-fn another_kind_name_key_or_number_of_sources_counts_but_not_their_order_or_a_generated_suffix() {
+fn sources_differ_by_kind_name_key_or_count_but_not_by_order_or_generated_suffix() {
     let [same_ca, same_reader] = usual();
     let extra = json!({"secret": {"name": "old", "items": [{"key": "ca.crt", "path": "upstream-ca/dc2/ca.crt"}]}});
     for (files, expected) in [

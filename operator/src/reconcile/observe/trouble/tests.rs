@@ -61,7 +61,7 @@ fn the_termination_message_is_reported_in_every_phase_of_a_crash_loop() {
 }
 
 #[test]
-fn a_ready_pod_has_no_trouble_whatever_was_before() {
+fn a_ready_pod_is_not_reported_despite_earlier_failures() {
     let mut status = container(NOON, json!({"running": {"startedAt": NOON}}), terminated(2, "Error", Some("so")));
     status["containerStatuses"][0]["ready"] = json!(true);
     assert_eq!(trouble(status), None);

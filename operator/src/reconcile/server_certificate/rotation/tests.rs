@@ -71,7 +71,7 @@ impl Site {
 }
 
 #[test]
-fn a_new_ca_is_served_only_on_request_and_the_old_one_stays_until_its_last_pod_has_gone() {
+fn a_new_ca_is_served_only_on_request_and_the_old_ca_is_kept_while_a_pod_uses_it() {
     let causes: [fn(&mut Site); 4] = [
         |site| site.renew = Some("1"),
         |site| site.names.push("ldap.example.org".to_owned()),
@@ -97,14 +97,14 @@ fn a_new_ca_is_served_only_on_request_and_the_old_one_stays_until_its_last_pod_h
 }
 
 #[test]
-fn a_ca_stays_while_a_missing_pod_may_return_with_it() {
+fn a_ca_stays_published_while_a_missing_pod_may_be_recreated_with_it() {
     let mut site = Site::running();
     (site.renew, site.serve, site.pods, site.is_pod_missing) = (Some("1"), Some("b"), vec!["b"], true);
     site.expect("ab", "b", None);
 }
 
 #[test]
-fn a_switch_can_be_undone_until_the_rollout_ends() {
+fn switching_to_a_new_ca_can_be_undone_until_the_rollout_ends() {
     let mut site = Site::running();
     (site.renew, site.serve, site.pods) = (Some("1"), Some("b"), vec!["a", "b"]);
     site.expect("ab", "b", None);
@@ -113,7 +113,7 @@ fn a_switch_can_be_undone_until_the_rollout_ends() {
 }
 
 #[test]
-fn the_pods_switch_by_themselves_30_days_before_the_expiration() {
+fn pods_switch_to_the_new_ca_automatically_30_days_before_expiration() {
     let mut site = Site::running();
     (site.day, site.serve) = (3622, Some("a"));
     site.expect("ab", "a", Some("b"));
@@ -132,7 +132,7 @@ fn without_its_secret_a_ca_is_replaced_once_no_pod_runs() {
 }
 
 #[test]
-fn a_successor_without_a_secret_is_replaced_and_never_served() {
+fn a_successor_ca_without_a_secret_is_replaced_and_never_served() {
     let mut site = Site::running();
     site.renew = Some("1");
     site.expect("ab", "a", Some("b"));
@@ -146,7 +146,7 @@ fn a_successor_without_a_secret_is_replaced_and_never_served() {
 }
 
 #[test]
-fn a_successor_is_withdrawn_when_its_cause_ends() {
+fn a_successor_ca_is_withdrawn_when_it_is_no_longer_needed() {
     let mut site = Site::running();
     site.missing = vec!["a"];
     site.expect("ab", "a", Some("b"));

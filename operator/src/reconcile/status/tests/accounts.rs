@@ -1,4 +1,4 @@
-//! The conditions about accounts, of which the pods report what they know.
+//! Tests of the conditions that summarize what the pods report about accounts.
 
 use bindproxy_status::UnprotectedReason;
 
@@ -33,7 +33,7 @@ fn reports(
 }
 
 #[test]
-fn the_worst_report_counts_and_is_named() {
+fn the_worst_pod_report_determines_the_condition_and_its_origin_is_named() {
     check("all is well", &reading_accounts(), "AccountStateReadable=True/Readable LockoutSafe=True/Safe");
     assert_eq!(
         message(&reading_accounts(), ConditionType::LockoutSafe),
@@ -72,7 +72,7 @@ fn the_worst_report_counts_and_is_named() {
 }
 
 #[test]
-fn a_trust_and_a_server_that_is_down_are_unknown_and_hide_no_risk() {
+fn other_domains_or_a_down_server_make_lockout_safe_unknown_unless_there_is_a_known_risk() {
     let unprotected = |gap| Safety::Unprotected { gap };
     let report = |upstream, lockout| reports(upstream, Some(AccessReason::Readable), None, lockout);
     for (lockout, expected) in [

@@ -7,7 +7,7 @@ const GOOD: &str = "Ready=True/Ready Accepted=True/Accepted Available=True/PodsR
                     RelaysHealthy=True/NoRelays AccountStateReadable=Unknown/NotAsked LockoutSafe=Unknown/NotAsked";
 
 #[test]
-fn the_conditions_tell_a_healthy_bind_proxy_from_a_new_refused_paused_or_stopped_one() {
+fn the_conditions_distinguish_healthy_new_rejected_paused_and_scaled_down_bind_proxies() {
     use RefusalReason::{ConflictingOwner, InvalidSpec};
     check("healthy", &Case::settled(), GOOD);
     check("without a previous status", &Case::healthy(), GOOD);
@@ -122,7 +122,7 @@ fn available_tolerates_one_unready_pod_and_names_the_cause() {
 }
 
 #[test]
-fn a_restart_is_no_progress_and_no_change_of_configuration() {
+fn a_pod_restart_does_not_affect_progressing_or_config_applied() {
     check(
         "a pod restarts",
         &Case::settled().with_pod(1, just_created),
@@ -226,7 +226,7 @@ fn a_pod_that_rejects_the_configuration_or_lacks_a_volume_is_named() {
 }
 
 #[test]
-fn upstreams_healthy_gives_the_common_cause_or_else_the_extent_of_an_outage() {
+fn upstreams_healthy_reports_the_common_cause_or_else_degraded_or_all_down() {
     use UpstreamReason::{
         ConnectFailed, ConnectTimeout, DNSFailed, DatabaseUnavailable, EntriesMissing, Healthy, HeldByClients,
         LoginsFail, PointsAtItself, TLSVerifyFailed, Unavailable,
@@ -305,7 +305,7 @@ fn upstreams_healthy_gives_the_common_cause_or_else_the_extent_of_an_outage() {
 }
 
 #[test]
-fn peers_connected_tells_a_partition_from_pods_that_are_still_joining() {
+fn peers_connected_distinguishes_a_partition_from_pods_that_are_still_joining() {
     let with_member_state = |case: Case, pod: usize, other: usize, state: MemberState| {
         case.with_pod(pod, |one| {
             edit_answer(one, |answer| {

@@ -76,7 +76,7 @@ fn a_removed_directory_server_stays_in_the_status_while_the_spec_is_not_applied(
 }
 
 #[test]
-fn warnings_are_part_of_the_message() {
+fn spec_warnings_appear_in_the_condition_message() {
     let case = Case::healthy().with(|case| case.warnings = vec!["there is no PodMonitor kind".into()]);
     assert_eq!(message(&case, ConditionType::Accepted), "the spec is valid; there is no PodMonitor kind");
 }
@@ -96,7 +96,7 @@ fn a_missing_permission_is_reported_with_the_field_and_the_chart_value() {
 }
 
 #[test]
-fn a_service_that_was_never_made_is_no_endpoint() {
+fn a_service_that_was_never_created_is_not_listed_as_an_endpoint() {
     let case = Case::healthy().with(|case| {
         case.spec.service.service_type = ServiceType::LoadBalancer;
         case.withheld = vec![Right::ExternalServices];

@@ -26,7 +26,7 @@ fn ready_waits_until_one_pod_has_reached_one_server() {
 }
 
 #[test]
-fn a_later_outage_does_not_count_even_after_new_pods_or_an_upgrade() {
+fn a_later_directory_outage_does_not_affect_ready_even_after_new_pods_or_an_upgrade() {
     let outage = everywhere(Case::settled(), untrusted);
     check("outage", &outage, "Ready=True/Ready");
     let without_pods = outage.clone().with(|case| case.observation.pods.clear()).status();
@@ -35,7 +35,7 @@ fn a_later_outage_does_not_count_even_after_new_pods_or_an_upgrade() {
 }
 
 #[test]
-fn without_sidecars_the_member_decides_unless_it_cannot_run() {
+fn without_sidecars_ready_waits_for_the_members_first_contact_unless_it_cannot_run() {
     let with = |change: fn(&mut PodObservation), sidecars| {
         everywhere(with_sidecars(sidecars, |_| ()), untrusted)
             .with(|case| case.observation.member = Some(member(change)))

@@ -25,7 +25,7 @@ fn isolated(max_failures: u32, change: fn(&mut PodObservation)) -> Case {
 }
 
 #[test]
-fn each_isolated_group_counts() {
+fn each_isolated_group_of_pods_counts_toward_the_lockout_threshold() {
     check("three of three", &isolated(3, |_| ()), "LockoutSafe=False/Isolated");
     let below = isolated(4, |_| ());
     check("three of four", &below, "LockoutSafe=True/Safe");
@@ -35,7 +35,7 @@ fn each_isolated_group_counts() {
 }
 
 #[test]
-fn new_pods_count_only_with_an_expired_certificate() {
+fn new_pods_count_as_isolated_only_if_their_cluster_certificate_has_expired() {
     check("rollout", &isolated(3, |pod| pod.created = Some(Time(at(50)))), "LockoutSafe=True/Safe");
     let expired = isolated(10, |pod| {
         pod.created = Some(Time(at(50)));
@@ -46,7 +46,7 @@ fn new_pods_count_only_with_an_expired_certificate() {
 }
 
 #[test]
-fn sidecars_are_safe_only_with_their_member_and_ready_without_it() {
+fn sidecars_need_the_operators_member_for_lockout_safe_but_not_for_ready() {
     let with = |member| with_threshold(with_sidecars(2, |_| ()), 5).with(|case| case.observation.member = Some(member));
     check("running", &with(member(|_| ())), "Ready=True/Ready LockoutSafe=True/Safe");
     check("starting", &with(member(just_created)), "Ready=True/Ready LockoutSafe=Unknown/Pending");

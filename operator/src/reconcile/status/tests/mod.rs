@@ -67,7 +67,7 @@ impl Case {
         }
     }
 
-    /// The same with a previous status.
+    /// Three pods that match the spec, with a previous status.
     fn settled() -> Self {
         Self::healthy().reconciled().after(60)
     }

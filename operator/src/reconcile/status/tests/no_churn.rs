@@ -127,7 +127,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(1000) })]
 
     #[test]
-    fn nothing_is_written_while_nothing_happens(cases in prop::collection::vec(case(), 1..4), later in 10_000..100_000_i64) {
+    fn the_status_does_not_change_while_the_situation_is_unchanged(cases in prop::collection::vec(case(), 1..4), later in 10_000..100_000_i64) {
         let mut previous = BindProxyStatus::default();
         let mut seconds = 0;
         for case in cases {
@@ -151,7 +151,7 @@ proptest! {
                 && let Some(peers) = expected.conditions.iter_mut().find(|one| one.reason == "Joining")
             {
                 peers.reason = "Partitioned".to_owned();
-                // The verdict counts their groups from the same moment.
+                // `LockoutSafe` starts to count the isolated groups at the same moment.
                 let verdict = condition_of(second, ConditionType::LockoutSafe);
                 if verdict.message.contains("isolated groups") {
                     *expected.conditions.iter_mut().find(|one| one.type_ == "LockoutSafe").unwrap() = verdict;

@@ -122,7 +122,7 @@ fn a_rollout_without_a_new_pod_for_ten_minutes_is_stalled_and_says_why() {
 }
 
 #[test]
-fn a_failed_pod_that_is_not_replaced_after_a_correction_is_to_be_deleted() {
+fn the_status_advises_deleting_a_failed_pod_that_is_not_replaced_after_a_fix() {
     let corrected = next_reconcile(Case::settled(), 30, |case| {
         case.observation.pods.iter_mut().for_each(old);
         just_created(&mut case.observation.pods[2]);
@@ -134,7 +134,7 @@ fn a_failed_pod_that_is_not_replaced_after_a_correction_is_to_be_deleted() {
 }
 
 #[test]
-fn a_silent_pod_does_not_change_an_upstreams_status_unless_other_pods_contradict_it() {
+fn an_unresponsive_pod_does_not_change_an_upstreams_status_unless_others_contradict_it() {
     let dc2 = |pod: &mut PodObservation| {
         edit_answer(pod, |answer| {
             answer.upstreams[1] = down("dc2", UpstreamReason::DNSFailed, "dc2.example has no address")
@@ -195,7 +195,7 @@ fn an_upstreams_transition_time_changes_only_with_its_reason() {
 }
 
 #[test]
-fn a_watch_that_lags_does_not_hide_a_scaling() {
+fn a_lagging_watch_does_not_hide_a_scaling_operation() {
     let case = next_reconcile(Case::settled(), 60, |case| {
         case.generation = 5;
         case.spec.replicas = 4;

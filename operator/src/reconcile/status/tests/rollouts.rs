@@ -1,4 +1,4 @@
-//! A bad rollout says why it has stopped, and a good one raises no alarm.
+//! A failing rollout reports why it has stalled, and a healthy one causes no warning.
 
 use super::*;
 
@@ -7,7 +7,7 @@ fn without_link(case: Case, pod: usize, other: &str) -> Case {
 }
 
 #[test]
-fn a_young_pod_has_a_minute_for_its_own_connections() {
+fn a_new_pod_has_one_minute_to_connect_to_its_peers() {
     let replaced = Case::settled().with_pod(0, |pod| pod.created = Some(Time(at(60))));
     let joining = without_link(without_link(replaced, 0, "corp-1"), 1, "corp-0").reconciled().after(59);
     check("young", &joining, "PeersConnected=False/Joining");
@@ -27,7 +27,7 @@ fn rollout_with_held_back_pod(server: UpstreamHealth) -> Case {
 }
 
 #[test]
-fn a_pod_that_is_held_back_stalls_the_rollout_once_its_checks_have_failed() {
+fn a_pod_that_is_kept_unready_stalls_the_rollout_once_its_checks_have_failed() {
     let starting = rollout_with_held_back_pod(UpstreamHealth { pending: true, ..up("dc1") });
     check("its first checks", &starting, "Progressing=True/RollingUpdate");
 
@@ -43,7 +43,7 @@ fn a_pod_that_is_held_back_stalls_the_rollout_once_its_checks_have_failed() {
 }
 
 #[test]
-fn the_refusal_of_a_pod_is_quoted_in_ready() {
+fn ready_quotes_the_reason_why_a_pod_rejects_the_configuration() {
     for existing in [0, 2] {
         let case = Case::healthy().with(|case| {
             case.observation.pods.truncate(existing);

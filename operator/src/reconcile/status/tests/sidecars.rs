@@ -42,7 +42,7 @@ fn text(case: &Case, condition: &str) -> String {
 }
 
 #[test]
-fn it_is_ready_with_any_number_of_pods() {
+fn a_sidecar_bind_proxy_is_ready_with_any_number_of_pods() {
     check("none", &with_sidecars(0, |_| ()), "Ready=True/Ready Available=True/NoPods ConfigApplied=True/NoPods");
     check("one", &with_sidecars(1, |_| ()), "Ready=True/Ready PeersConnected=True/SinglePod");
     let many = with_sidecars(20, |_| ());
@@ -51,7 +51,7 @@ fn it_is_ready_with_any_number_of_pods() {
 }
 
 #[test]
-fn pods_without_a_sidecar_or_with_an_outdated_one_are_named_with_the_remedy() {
+fn pods_with_a_missing_or_outdated_sidecar_are_listed_with_the_fix() {
     let missing =
         with_sidecars(2, |sidecars| sidecars.missing = (0..7).map(|it| to_update(&format!("p{it}"))).collect());
     check("missing", &missing, "Ready=False/PodsNotReady Available=False/SidecarMissing");
@@ -81,7 +81,7 @@ fn a_rejected_spec_keeps_the_published_sidecar() {
 }
 
 #[test]
-fn a_pod_with_other_files_is_pending_although_it_reports_the_hash() {
+fn a_pod_that_mounts_other_files_is_pending_even_if_it_reports_the_current_hash() {
     let case = with_sidecars(2, |sidecars| sidecars.with_other_files = vec![to_update("corp-1")]);
     let case = case.with(|case| case.previous = with_sidecars(2, |_| ()).status());
     check("other files", &case, "Ready=False/ConfigPending ConfigApplied=False/Pending");
@@ -100,7 +100,7 @@ fn a_paused_spec_that_names_other_files_is_not_ready() {
 }
 
 #[test]
-fn an_outdated_pod_that_cannot_mount_its_files_is_named_with_the_remedy() {
+fn an_outdated_pod_that_cannot_mount_its_files_is_named_with_the_fix() {
     let case = with_sidecars(2, |sidecars| sidecars.outdated = vec![to_update("corp-1")])
         .with_pod(1, |pod| pod.trouble = Some(PodTrouble::MountFailed("secret not found".into())));
     check("stuck", &case, "Ready=False/ConfigPending ConfigApplied=False/MountFailed");

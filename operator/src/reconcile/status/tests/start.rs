@@ -1,4 +1,4 @@
-//! A BindProxy that starts claims nothing that its pods have not found out, and warns of nothing that is in order.
+//! A starting BindProxy reports only what its pods have verified, and does not warn about normal startup states.
 
 use bindproxy_status::UnprotectedReason;
 use kube::runtime::events::EventType;
@@ -64,13 +64,13 @@ fn the_first_pods_have_a_minute_to_find_each_other() {
 }
 
 #[test]
-fn pods_that_were_available_and_fail_are_warned_of() {
+fn a_warning_is_published_when_previously_available_pods_fail() {
     let case = (0..3).fold(Case::settled(), |case, pod| case.with_pod(pod, just_created));
     assert_eq!(warnings(&case), ["PodsNotReady"]);
 }
 
 #[test]
-fn accounts_that_turn_out_unreadable_are_warned_of_with_a_command_for_kubernetes() {
+fn the_warning_about_unreadable_accounts_suggests_a_kubernetes_command() {
     let case = all_report(Case::settled().with(|case| case.spec.directory = Some(directory())), |upstream| {
         upstream.accounts = Some(Access { reason: AccessReason::NoRights, message: None });
         upstream.lockout = Some(UNREADABLE);

@@ -1,4 +1,5 @@
-//! Keeps the accounts that were locked early, and lowers the assumed thresholds once the evidence is complete.
+//! Records the accounts that were locked earlier than expected, and lowers the assumed thresholds once the evidence is
+//! complete.
 
 #[cfg(test)]
 mod tests;
@@ -22,7 +23,7 @@ const MAX_WITNESSES: usize = 32;
 const LOWEST_SINGLE_THRESHOLD: u32 = 3;
 const SINGLE_LOCKOUT_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// What the read before a rejected bind has shown, at the same server.
+/// The account state that was read before a rejected bind, from the same server.
 #[derive(Clone, Copy, Debug)]
 pub struct BeforeRejection {
     last_failure: Option<DirectoryTime>,
@@ -50,8 +51,8 @@ impl BeforeRejection {
         Self { last_failure: state.last_failure, was_locked: state.lock.is_in_force() || state.early_lockout.is_some() }
     }
 
-    /// Returns true if the account was open, has lost no failures, and has gained only this one. With another one, the
-    /// lock may have been replicated from a server that has counted more.
+    /// Returns true if the account was not locked before, has lost no failures, and has gained only this one. With an
+    /// additional failure, the lock may have been replicated from a server that has counted more.
     fn has_locked(self, lockout: &EarlyLockout) -> bool {
         let lock = &lockout.lock;
         !self.was_locked
@@ -71,7 +72,8 @@ impl LockoutWitness {
 }
 
 impl EarlyLockouts {
-    /// Notes a read, which has followed a rejection if there is a `before`. Returns true if a survey should follow.
+    /// Records a read of an account. `before` is set if the read followed a rejected bind. Returns true if a survey
+    /// should follow.
     pub fn note(
         &mut self,
         server: &Arc<str>,
@@ -153,7 +155,7 @@ impl EarlyLockouts {
 
     /// Lowers the thresholds of a server whose policies have just been read, unless these explain the lockouts.
     ///
-    /// An unlock changes nothing, or the next account would be locked in the same way.
+    /// Unlocking the account does not restore the threshold, or the next account would be locked in the same way.
     pub fn apply(&mut self, server: &str, directory: &mut Directory, now: ProcessTick) {
         self.0.retain_mut(|it| {
             let is_own = *it.server == *server;

@@ -50,7 +50,7 @@ fn lowered(lockouts: &mut EarlyLockouts, server: &str, mut directory: Directory)
 }
 
 #[test]
-fn only_a_forwarded_bind_that_sets_the_lock_by_itself_lowers_the_threshold() {
+fn the_threshold_is_lowered_only_if_a_forwarded_bind_alone_caused_the_lockout() {
     let lax = directory("TRUE", "9", CHANGED);
     let [exact, ignoring] = ["TRUE", "FALSE"].map(|locks| directory(locks, "3", CHANGED));
     for (why, directory, before, state, expected) in [
@@ -134,7 +134,7 @@ fn a_single_lockout_lowers_the_threshold_for_a_day_and_a_second_one_for_good() {
 }
 
 #[test]
-fn a_watched_lockout_applies_to_all_servers_until_a_policy_explains_it() {
+fn an_observed_lockout_applies_to_all_servers_until_a_policy_explains_it() {
     let lax = directory("TRUE", "9", CHANGED);
     let mut lockouts = EarlyLockouts::default();
     note(&mut lockouts, Some(&state(&lax, &["20261217185900.000000Z"], &[], &[])), &locked(&lax, &BURST));
@@ -146,7 +146,7 @@ fn a_watched_lockout_applies_to_all_servers_until_a_policy_explains_it() {
 }
 
 #[test]
-fn a_lock_that_may_be_ignored_counts_once_the_directory_stops_counting_failures() {
+fn a_possibly_ignored_lock_is_evidence_only_once_the_directory_no_longer_counts_failures() {
     let ignoring = directory("FALSE", "3", CHANGED);
     let after = locked(&ignoring, &SLOW);
     let late = DirectoryTime::from_generalized("20261217190003Z");

@@ -1,5 +1,5 @@
 //! OpenDJ. It has the attributes of OpenLDAP's ppolicy, but each account names its policy, and the password is checked
-//! before the state of the account: a wrong one also counts for a disabled account.
+//! before the state of the account: an incorrect password also counts for a disabled account.
 
 pub(super) mod policy;
 #[cfg(test)]
@@ -44,9 +44,9 @@ fn lock(visible: VisibleEntry<'_>, policy: AppliedPolicy, failures: Option<u32>,
     if policy.in_force().is_some_and(|policy| !policy.honours_locks) {
         return Lock::Open;
     }
-    // Failures at two replicas can reach the threshold without either having written a lock, which then begins with the
-    // next bind. A written threshold does not tell that: it may be lower than the real one, and the soft lockout holds
-    // nothing back for an account that it takes for locked.
+    // Failures at two replicas can reach the threshold without either having written a lock; the lockout then begins
+    // with the next bind. A configured threshold cannot be used to detect this: it may be lower than the real one, and
+    // soft lockout throttles nothing for an account that it considers locked.
     let threshold = policy.read.and_then(|read| read.lockout.policy()).map(|policy| policy.max_failures);
     let since = match visible.entry.text(LOCKED_SINCE) {
         Some(text) => DirectoryTime::from_any_generalized(text).unwrap_or(now),
@@ -61,7 +61,7 @@ fn lock(visible: VisibleEntry<'_>, policy: AppliedPolicy, failures: Option<u32>,
     }
 }
 
-/// A value that cannot be parsed counts against the account, as it does at the server.
+/// A value that cannot be parsed makes the account unusable, as it does at the server.
 fn status(visible: VisibleEntry<'_>, now: DirectoryTime) -> AccountStatus {
     let entry = visible.entry;
     let is_false = |text: &str| ["false", "no", "off", "0"].iter().any(|word| text.eq_ignore_ascii_case(word));

@@ -1,4 +1,4 @@
-//! The password policies of OpenDJ: those below `cn=config`, which take the privilege `config-read`, and subentries.
+//! The password policies of OpenDJ: those below `cn=config`, which require the privilege `config-read`, and subentries.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::account::lockout::{Lockout, LockoutPolicy, some_unless_zero};
 use crate::account::policy::{PasswordPolicy, Policies, folded};
 use crate::account::visible_entry::searchable;
 
-/// The server works it out for each account, however the policy was assigned.
+/// The server computes this attribute for each account, regardless of how the policy was assigned.
 pub(in crate::account) const REFERENCE: &str = "pwdPolicySubentry";
 
 const USUAL_DEFAULT: &str = "cn=Default Password Policy,cn=Password Policies,cn=config";
@@ -34,8 +34,8 @@ pub(in crate::account) fn configuration_filter() -> Filter {
 
 /// Matches the entries under another policy than the usual one, and one in a thousand of all others.
 ///
-/// No index helps here, and OpenDJ looks at the time limit of a search only when it has found an entry. Without those
-/// others, it would go through a million accounts, and the policy discovery would time out.
+/// No index helps here, and OpenDJ checks the time limit of a search only when it has found an entry. Without the extra
+/// matches, it would scan a million accounts, and the policy discovery would time out.
 pub(in crate::account) fn other_policy_filter() -> Filter {
     let now_and_then = Filter::at_least("entryUUID", "ffc00000-0000-0000-0000-000000000000");
     Filter::any([!Filter::equals(REFERENCE, USUAL_DEFAULT), now_and_then])

@@ -58,7 +58,7 @@ fn reading(entry: &Entry, directory: &Directory) -> crate::account::AccountState
 }
 
 #[test]
-fn it_is_recognised_by_its_version_and_not_by_the_class_that_its_relatives_share() {
+fn opendj_is_recognized_by_its_version_and_not_by_a_class_shared_with_related_servers() {
     let mut root = entry("");
     assert_eq!(policy_discovery::kind(&root), Some(Kind::OpenDj));
     root.attributes.retain(|(name, _)| name != "vendorVersion");
@@ -66,7 +66,7 @@ fn it_is_recognised_by_its_version_and_not_by_the_class_that_its_relatives_share
 }
 
 #[test]
-fn accounts_are_read_alike_under_a_written_and_a_read_default_policy() {
+fn account_state_is_the_same_with_a_configured_and_a_discovered_default_policy() {
     for directory in [with_written(Some(lockout(5, None))), with_config_read()] {
         for (rdn, expected) in [
             ("uid=open", (Some(2), Lock::Open, AccountStatus::Usable)),
@@ -89,7 +89,7 @@ fn an_account_that_names_no_policy_is_unreadable() {
 }
 
 #[test]
-fn the_written_policy_does_not_stand_for_another_one() {
+fn the_configured_policy_does_not_substitute_for_a_hidden_non_default_policy() {
     let brief = entry("uid=brief");
     assert_eq!(reading(&brief, &with_written(Some(lockout(5, None)))).gap, Some(UnprotectedReason::HiddenPolicy));
     let state = reading(&brief, &with_config_read());
@@ -109,7 +109,7 @@ fn a_subentry_inherits_from_the_default_policy_if_that_is_known() {
 }
 
 #[test]
-fn enough_failures_are_a_lock_only_by_a_threshold_that_was_read() {
+fn the_failure_count_implies_a_lockout_only_with_a_threshold_read_from_the_directory() {
     let mut unmarked = entry("uid=locked");
     unmarked.attributes.retain(|(name, _)| name != LOCKED_SINCE);
     assert_eq!(reading(&unmarked, &with_config_read()).lock, Lock::Permanent);
@@ -117,7 +117,7 @@ fn enough_failures_are_a_lock_only_by_a_threshold_that_was_read() {
 }
 
 #[test]
-fn at_a_disabled_account_a_refusal_is_remembered_only_if_it_has_counted() {
+fn a_rejection_for_a_disabled_account_is_cached_only_if_the_directory_counted_it() {
     let quiet = reading(&entry("uid=disabled"), &with_config_read());
     let counted = AccountState { failures: Some(1), last_failure: Some(quiet.read_at), ..quiet.clone() };
     let locked = AccountState { lock: Lock::Permanent, ..counted.clone() };

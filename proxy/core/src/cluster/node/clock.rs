@@ -21,8 +21,8 @@ pub(super) struct Alignment {
 impl Node {
     /// Closes all connections if this node was frozen before it had the cluster's time.
     ///
-    /// Their messages may have waited for the whole pause. Adopting the time from one of them would set the clock
-    /// back, and cached failures would outlast their TTL. A new connection brings the current time.
+    /// Messages on those connections may have been queued for the whole pause. Adopting the time from one of them would
+    /// set the clock back, and cached failures would outlast their TTL. A new connection provides the current time.
     pub(super) fn close_links_after_pause<S>(&mut self, step: &mut NodeStep<'_, S>) {
         let was_frozen = self.clock.last_step.is_some_and(|last| last.until(step.now) > MAX_CLOCK_JUMP);
         if !was_frozen || self.phase != MemberPhase::Joining || self.clock.adopted {
@@ -37,7 +37,7 @@ impl Node {
     /// Follows the time that another member sent, if it is ahead.
     pub(super) fn align<S>(&mut self, step: &mut NodeStep<'_, S>, phase: MemberPhase, theirs: Tick) {
         if phase == MemberPhase::Joining {
-            // Its time still comes from its wall clock. It will adopt ours.
+            // The other member's time still comes from its wall clock. It will adopt this node's time.
             return;
         }
         let adopt = self.phase == MemberPhase::Joining && !std::mem::replace(&mut self.clock.adopted, true);
@@ -49,8 +49,8 @@ impl Node {
             self.restoring.follow_clock(step.now, theirs);
         }
         if jumps {
-            // Two clusters met for the first time, or a machine was asleep, so the order of facts is unknown.
-            // Dropping the failures costs additional attempts, but never refuses a right password.
+            // Two clusters met for the first time, or a machine was asleep, so the order of facts is unknown. Dropping
+            // the failures costs additional attempts, but never rejects a correct password.
             if step.cache.after_clock_jump(step.now.until(theirs), theirs) > 0 {
                 step.count(MetricEvent::ClockJumped);
             }
@@ -60,8 +60,9 @@ impl Node {
         step.effects.push(NodeEffect::SetClock(theirs));
     }
 
-    /// Lets nodes that start together agree on the time of a state file, and of several on the latest. Otherwise each
-    /// would join with its own, and the one that is behind would drop the failures that it has just restored.
+    /// Makes nodes that start together agree on the time from a state file, or on the latest time if there are several
+    /// files. Otherwise, each node would join with its own time, and the node that is behind would drop the failures
+    /// that it has just restored.
     pub(super) fn align_with_joiner<S>(&mut self, step: &mut NodeStep<'_, S>, hello: &Hello) {
         let both_join = self.phase == MemberPhase::Joining && hello.phase == MemberPhase::Joining;
         if !both_join || self.clock.adopted || hello.features & RESTORING == 0 {

@@ -1,4 +1,4 @@
-//! Questions to every member on behalf of the admin API, and their answers.
+//! Sends admin API queries to every member, and collects their answers.
 
 use super::super::event::{LinkId, NodeEffect};
 use super::super::message::Message;

@@ -1,8 +1,9 @@
 //! The start of a run: copies what the other members know before this node serves clients.
 //!
-//! The node takes a snapshot from one member, compares with a second one to get what the first did not have, and has
-//! joined. It waits at most [`JOIN_TIMEOUT_BEATS`]. Before it serves clients, it waits a moment for members that join at the same
-//! time: until they know of each other, each would own every name, and try the same password at the directory.
+//! The node takes a snapshot from one member, and then compares with a second member to get any facts that the first
+//! lacked. It waits at most [`JOIN_TIMEOUT_BEATS`]. Before it serves clients, it waits briefly for members that are
+//! joining at the same time: until they know of each other, each would coordinate every name, and try the same password
+//! at the directory.
 
 use super::super::event::{LinkId, NodeEffect};
 use super::super::members::{self, Beat, Member};
@@ -10,17 +11,17 @@ use super::super::message::{MemberPhase, Message};
 use super::{Node, NodeStep};
 use crate::store::Fact;
 
-/// Beats until a node starts with what it has: 10 s.
+/// Beats after which a node stops joining and starts with the facts that it has: 10 s.
 const JOIN_TIMEOUT_BEATS: u64 = 20;
 /// Beats until a node stops waiting for the members that it dialled to dial it back: 2 s.
 pub(super) const DIAL_BACK_TIMEOUT_BEATS: u64 = 4;
 /// Beats that a node which has joined waits for others that are joining: 2 s.
 const OTHER_JOINERS_TIMEOUT_BEATS: u64 = 4;
-/// The most facts that are taken from the cache at once.
+/// The maximum number of facts that are exported from the cache at once.
 const FACTS_PER_EXPORT: usize = 512;
 /// Bytes of one fact in a snapshot, estimated generously. The verdict of a failure is added.
 const FACT_BYTES: usize = 128;
-/// The most bytes of one part of a snapshot, by the same estimate. A frame holds 256 KiB.
+/// The maximum size in bytes of one part of a snapshot, by the same estimate. A frame holds 256 KiB.
 const MAX_PART_BYTES: usize = 192 * 1024;
 
 #[derive(Debug, Default)]
@@ -53,7 +54,7 @@ impl Joining {
         self.others = Some(others);
     }
 
-    /// Lets another member provide what a lost connection was to bring.
+    /// Stops waiting for data from a lost connection, so that another member can provide it.
     pub(super) fn forget(&mut self, link: LinkId) {
         match self.stage {
             JoinStage::Snapshot(from) if from == link => self.stage = JoinStage::Searching,
@@ -90,8 +91,9 @@ impl Node {
                     .iter()
                     .any(|member| member.phase == MemberPhase::Joined && members::share_a_key(&keys, &member.keys));
                 let is_first_to_serve = nobody && self.joining.others.is_some_and(|others| met >= others);
-                // One of two pods crashes, and the other is told to stop while the first comes back. All that the cluster
-                // knows is then at a member that is leaving. Without such a member, this is the cluster's first start.
+                // Suppose one of two pods crashes, and the other is told to stop while the first restarts. The only
+                // copy of the cluster's facts is then on a member that is leaving. If there is no such member, this is
+                // the cluster's first start.
                 let last_holder = self
                     .members
                     .iter()
@@ -115,7 +117,7 @@ impl Node {
             JoinStage::Snapshot(_) | JoinStage::AwaitingOtherJoiners { .. } | JoinStage::Over => false,
         };
         // A member without a connection to this node cannot ask it for leases, so binds of its clients and of this
-        // node's would reach the directory side by side.
+        // node's would reach the directory concurrently.
         let has_not_dialled_back = |member: &Member| member.dialled.is_some() && member.accepted.is_none();
         let is_dialled_back = self.beat.0 >= DIAL_BACK_TIMEOUT_BEATS || !self.members.iter().any(has_not_dialled_back);
         if has_everything && is_dialled_back {

@@ -1,8 +1,8 @@
-//! Single-flight across the cluster: the member that owns a name grants a lease, so that only one member at a time
-//! tries a password at the directory.
+//! Single-flight across the cluster: the member that coordinates a name grants a lease, so that only one member at a
+//! time tries a password at the directory.
 //!
-//! The owner uses the single-flight of its own cache, in which another member's attempt leads or waits like a
-//! session's. The outcome is gossiped as facts; the conclusion only releases the waiters.
+//! The coordinator uses the single-flight mechanism of its own cache, where another member's attempt leads or waits
+//! just like a local session's. The outcome is gossiped as facts; the conclusion message only releases the waiters.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -16,12 +16,12 @@ use crate::store::{
     BindCache, Conclusion, Credential, Decision, Digest, EventTime, Fact, Lease, NameKey, Release, Source,
 };
 
-/// The most attempts of other members that an owner coordinates. Further ones go on without a lease.
+/// The maximum number of other members' attempts that this node coordinates. Further attempts proceed without a lease.
 const MAX_GRANTS: usize = 100_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Leases {
-    /// Attempts of this node's sessions that other members were asked about.
+    /// The pending lease requests that this node has sent to other members for its sessions.
     asked: BTreeMap<AskId, LeaseRequest>,
     /// Leases that other members hold from this node.
     granted: BTreeMap<GrantKey, Grant>,
@@ -32,22 +32,23 @@ pub(super) struct Leases {
 #[derive(Debug)]
 struct LeaseRequest {
     owner: NodeId,
-    /// As it was sent to the owner.
+    /// The name key as it was sent to the coordinator.
     name: NameKey,
     digest: Digest,
     /// The last purge that this node knew of when it asked.
     known_purge: EventTime,
     granted: bool,
-    /// A fact known here voids a failure that the owner holds, so a verdict from the owner's store is outdated.
+    /// A fact known here invalidates a failure that the coordinator holds, so a verdict from the coordinator's store is
+    /// outdated.
     is_voided: bool,
 }
 
 impl LeaseRequest {
-    /// Returns true if the owner's verdict may be about an attempt that this node knows to be void.
+    /// Returns true if the coordinator's verdict may be about an attempt that this node knows to be outdated.
     ///
-    /// Alice tries her new password a moment too early at member A, and again at member B, where her bind waits for A's
-    /// attempt. Then B learns of the change. If she now tries once more at B, that bind waits for her earlier one, and
-    /// would be refused with A's answer from before the change.
+    /// For example, a user tries a new password a moment too early at member A, and again at member B, where the bind
+    /// waits for A's attempt. Then B learns of the password change. A third bind at B would wait for the second, and be
+    /// rejected with A's answer from before the change.
     fn is_verdict_outdated<W>(&self, cache: &BindCache<W>) -> bool {
         self.is_voided || cache.shards().last_purge(&self.name, &self.digest) > self.known_purge
     }
@@ -63,14 +64,14 @@ struct Grant {
 }
 
 impl Leases {
-    /// Notes that `sender` sent a failure that a fact known here voids.
+    /// Records that `sender` sent a failure that a fact known here invalidates.
     pub(super) fn note_voided_failure(&mut self, sender: NodeId, digest: &Digest) {
         for asked in self.asked.values_mut().filter(|asked| asked.owner == sender && asked.digest == *digest) {
             asked.is_voided = true;
         }
     }
 
-    /// Lets sessions ask again if their owner is unreachable. Attempts that it granted are under way already.
+    /// Lets sessions ask again if their coordinator is unreachable. Attempts that it granted are already in progress.
     pub(super) fn on_owner_lost<S>(&mut self, step: &mut NodeStep<'_, S>, owner: NodeId) {
         self.asked.retain(|&ask, asked| {
             let lost = asked.owner == owner;
@@ -83,10 +84,10 @@ impl Leases {
 }
 
 impl Node {
-    /// Asks the owner of the name on behalf of a session.
+    /// Asks the coordinator of the name on behalf of a session.
     pub(super) fn request_lease<S>(&mut self, step: &mut NodeStep<'_, S>, ask: AskId, credential: &Credential) {
         let permission = match self.owners.owner_of(credential) {
-            // This node owns the name by now, and the session already holds a lease of this node's cache.
+            // This node coordinates the name by now, and the session already holds a lease of this node's cache.
             Owner::Myself => Permission::Free,
             Owner::Other(owner) => match self.members.get(owner).and_then(|member| member.dialled) {
                 None => Permission::Unable,
@@ -96,8 +97,9 @@ impl Node {
                     let known_purge = step.cache.shards().last_purge(&name, &digest);
                     let asked = LeaseRequest { owner, name, digest, known_purge, granted: false, is_voided: false };
                     self.leases.asked.insert(ask, asked);
-                    // Send recent purges first. Alice may have just set this password through this member, and an owner
-                    // that has not heard of that would let her bind wait for the refusal of an attempt from before it.
+                    // Send recent purges first. The user may have just set this password through this member, and a
+                    // coordinator that does not know that yet would make the bind wait for the rejection of an attempt
+                    // from before the change.
                     let facts = step.cache.shards().recent_purges(&name, self.settings.lease_life, step.now);
                     if !facts.is_empty() {
                         self.send(step, vec![link], Message::Facts { sent: step.now, facts });
@@ -110,13 +112,13 @@ impl Node {
         step.effects.push(NodeEffect::Permit { ask, permission });
     }
 
-    /// Withdraws the question of a session that no longer waits.
+    /// Withdraws the lease request of a session that no longer waits.
     pub(super) fn withdraw_request<S>(&mut self, step: &mut NodeStep<'_, S>, ask: AskId, timed_out: bool) {
         let Some(LeaseRequest { owner, .. }) = self.leases.asked.remove(&ask) else { return };
         let Some(member) = self.members.get_mut(owner) else { return };
         let link = member.dialled;
         if timed_out && !std::mem::replace(&mut member.unresponsive, true) {
-            // Until the member is heard from again, no session of this node waits for it.
+            // Until the member responds again, no session of this node waits for it.
             self.recompute_owners(step);
         }
         if let Some(link) = link {
@@ -124,7 +126,7 @@ impl Node {
         }
     }
 
-    /// Reports the outcome of an attempt to the owner that granted it.
+    /// Reports the outcome of an attempt to the coordinator that granted it.
     pub(super) fn report_conclusion<S>(&mut self, step: &mut NodeStep<'_, S>, ask: AskId, conclusion: Conclusion) {
         let Some(LeaseRequest { owner, .. }) = self.leases.asked.remove(&ask) else { return };
         if let Some(link) = self.members.get(owner).and_then(|member| member.dialled) {
@@ -132,7 +134,7 @@ impl Node {
         }
     }
 
-    /// Passes the owner's answer on to the session.
+    /// Passes the coordinator's answer on to the session.
     pub(super) fn on_lease_answer<S>(
         &mut self,
         step: &mut NodeStep<'_, S>,
@@ -140,7 +142,7 @@ impl Node {
         ask: AskId,
         answer: LeaseAnswer,
     ) {
-        // A question that is no longer known was withdrawn, which the owner knows or will learn.
+        // An unknown request has been withdrawn, which the coordinator knows or will learn.
         let Some(asked) = self.leases.asked.get_mut(&ask).filter(|asked| asked.owner == owner) else { return };
         let permission = match answer {
             LeaseAnswer::Granted => {
@@ -151,8 +153,8 @@ impl Node {
             LeaseAnswer::Free => Permission::Free,
             LeaseAnswer::Verdict(_) if asked.is_verdict_outdated(step.cache) => Permission::AskAgain,
             LeaseAnswer::Verdict(verdict) => Permission::Verdict(verdict),
-            // A member that is leaving says so before it answers `Unable`, so the name has another owner by now. Ask
-            // that one instead of going to the directory without a lease.
+            // A member that is leaving announces that before it answers `Unable`, so the name has another coordinator
+            // by now. Ask the new coordinator instead of going to the directory without a lease.
             LeaseAnswer::Unable if !self.owners.has(owner) => Permission::AskAgain,
             LeaseAnswer::Unable => Permission::Unable,
         };
@@ -162,12 +164,12 @@ impl Node {
         step.effects.push(NodeEffect::Permit { ask, permission });
     }
 
-    /// Decides about another member's attempt for a name that this node owns in that member's view.
+    /// Handles a lease request from a member that considers this node the coordinator for the name.
     ///
-    /// This node need not agree: it may not have noticed yet that the previous owner is gone, or still reach one that
-    /// the asking member has lost. If it refused, every such member would go to the directory on its own. No two
-    /// members can end up waiting for each other, because a member asks only one with a higher score for the name than
-    /// its own.
+    /// This node need not consider itself the coordinator: it may not have noticed yet that the previous coordinator is
+    /// gone, or may still reach one that the requesting member has lost. If it declined, every such member would go to
+    /// the directory on its own. No two members can end up waiting for each other, because a member asks only one with
+    /// a higher score for the name than its own.
     #[expect(clippy::too_many_arguments, reason = "the fields of one message")]
     pub(super) fn on_lease_request<S>(
         &mut self,
@@ -255,7 +257,7 @@ impl Node {
         }
     }
 
-    /// Tells another member that its waiting attempt has got a verdict or the lease.
+    /// Notifies another member that its waiting attempt has received a verdict or the lease.
     pub(super) fn on_peer_waiter_released<S>(
         &mut self,
         step: &mut NodeStep<'_, S>,
@@ -282,8 +284,8 @@ impl Node {
         None
     }
 
-    /// Ends an attempt in this node's cache, and releases those that waited for it. A lease for a member that no longer
-    /// waits goes on to the next waiter. That is a loop and not a recursion, because there may be very many.
+    /// Ends an attempt in this node's cache, and releases its waiters. A lease for a member that no longer waits goes
+    /// on to the next waiter. This uses a loop instead of recursion, because there may be very many waiters.
     fn release_waiters<S>(&mut self, step: &mut NodeStep<'_, S>, lease: Lease, conclusion: Conclusion) {
         let mut sessions = Vec::new();
         let mut ended = vec![(lease, conclusion)];

@@ -1,4 +1,4 @@
-//! The end of a run: the node grants no new leases, hands over its facts and says goodbye.
+//! The end of a run: the node grants no new leases, hands over its facts and announces its departure.
 
 use super::super::event::{LinkId, NodeEffect};
 use super::super::members::Beat;

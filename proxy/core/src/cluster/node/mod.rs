@@ -1,11 +1,11 @@
 //! A member of the cluster as a pure state machine: events in, effects out. No sockets, no clock, no tasks.
 //!
-//! * `push` is the gossip, which sends new facts to all members, and `sync` the anti-entropy, which finds what that has
-//!   missed.
+//! * `push` is the gossip, which sends new facts to all members, and `sync` the anti-entropy, which finds the facts
+//!   that gossip has missed.
 //! * `lease` is the single-flight across members.
 //! * `clock` aligns the members' clocks.
 //! * `join` and `leave` begin and end a run, and `restore` brings in the state file.
-//! * `gather` asks every member for the admin API, and `searches` serves the search cache.
+//! * `gather` queries every member on behalf of the admin API, and `searches` serves the search cache.
 
 mod clock;
 mod gather;
@@ -42,7 +42,7 @@ pub struct NodeSettings {
     pub name: String,
     pub port: u16,
     pub keys: KeyIds,
-    /// An owner takes a lease back after this time.
+    /// A coordinator revokes a lease after this time.
     pub lease_life: Duration,
 }
 
@@ -164,7 +164,7 @@ impl Node {
         }
     }
 
-    /// Returns the owners of names, as this node sees them now.
+    /// Returns the coordinators of names, as this node sees them now.
     pub fn owners(&self) -> &Owners {
         &self.owners
     }
@@ -196,7 +196,8 @@ impl Node {
         if direction == Direction::Dialled {
             self.repeat_changes(step, link);
         }
-        // From now on this node pushes what it learns to the member. A comparison brings it what was learned before.
+        // From now on, this node pushes new facts to the member. A comparison transfers the facts that were learned
+        // earlier.
         if direction == Direction::Dialled && self.phase == MemberPhase::Joined {
             self.syncs.want(link);
         }
@@ -302,11 +303,12 @@ impl Node {
         self.recompute_owners(step);
         let Some(channel) = channel else { return };
         if rotated {
-            // With the new keys it may be able to use facts that it could not use before.
+            // With the new keys, the member may be able to use facts that it could not use before.
             self.syncs.want(channel);
         }
         if joined {
-            // Its clock counts from now on. Two members that start together need not wait for the next regular ping.
+            // The member's clock takes part in clock alignment from now on. Ping it immediately, so that two members
+            // that start together need not wait for the next regular ping.
             self.ping(step, vec![channel]);
         }
     }
@@ -319,7 +321,7 @@ impl Node {
         self.sync_with_all_members();
     }
 
-    /// Recomputes which members may own names.
+    /// Recomputes which members may coordinate names.
     fn recompute_owners<S>(&mut self, step: &mut NodeStep<'_, S>) {
         let keys = self.settings.keys;
         let owners = || self.members.iter().filter(|member| member.owner_channel(&keys).is_some());
@@ -360,8 +362,8 @@ impl Node {
         self.send(step, links, Message::Ping { now, number });
     }
 
-    /// Sends a message, after all facts that were learned before it. A member must have a failure before it hears that
-    /// the attempt is over, and a flush before it acknowledges the barrier behind it.
+    /// Sends a message, after all facts that were learned before it. A member must receive a failure before the message
+    /// that ends its attempt, and a flush before the barrier that follows it.
     fn send<S>(&mut self, step: &mut NodeStep<'_, S>, links: Vec<LinkId>, message: Message) {
         self.flush_outbox(step);
         if !links.is_empty() {

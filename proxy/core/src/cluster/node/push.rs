@@ -41,7 +41,8 @@ impl Node {
         }
     }
 
-    /// Merges facts, and sends back newer ones that override them. Returns whether any was new.
+    /// Merges received facts, and sends back any newer facts that override them. Returns whether any received fact was
+    /// new.
     pub(super) fn merge<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, facts: &[Fact]) -> bool {
         let Some(member) = self.members.at(link) else { return false };
         let sender = member.node;

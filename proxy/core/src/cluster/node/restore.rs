@@ -1,6 +1,6 @@
-//! Restores a member's state file, and gives the other members what only the file knew.
+//! Restores a member's state file, and sends the other members the facts that only the file contained.
 //!
-//! The facts wait until the node joins. By then it has the cluster's time, and the flushes that it missed.
+//! The facts are applied only when the node joins. By then it has the cluster's time, and the flushes that it missed.
 
 use super::super::event::NodeEffect;
 use super::push::send_facts;
@@ -8,7 +8,7 @@ use super::{Node, NodeStep};
 use crate::store::{Export, Restorable, Role};
 use crate::time::Tick;
 
-/// Restored facts that are sent in one beat. All at once would overflow the queue of a connection.
+/// The number of restored facts that are sent per beat. Sending all at once would overflow a connection's queue.
 const FACTS_PER_BEAT: usize = 8_192;
 
 #[derive(Debug, Default)]
@@ -24,7 +24,8 @@ impl Restoring {
         !self.waiting.is_empty()
     }
 
-    /// Notes that this node's clock is set to another time. What was restored under the old one is not sent any more.
+    /// Records that this node's clock was set to another time. Facts that were restored under the old time are no
+    /// longer sent.
     pub(super) fn follow_clock(&mut self, from: Tick, to: Tick) {
         self.waiting.iter_mut().for_each(|file| file.follow_clock(from, to));
         self.cursor = None;
@@ -47,8 +48,8 @@ impl Node {
         self.send_restored(step);
     }
 
-    /// Anti-entropy would not bring all of them: it leaves out the good passwords of those who have not logged in
-    /// lately, and the passwords that were held back. Members that join later get them in their snapshot.
+    /// Anti-entropy would not transfer all restored facts: it omits throttled passwords, and the known-good passwords
+    /// of users who have not logged in recently. Members that join later get these facts in their snapshot.
     pub(super) fn send_restored<S>(&mut self, step: &mut NodeStep<'_, S>) {
         let Some(cursor) = self.restoring.cursor.take() else { return };
         let links: Vec<_> = self.members.iter().filter_map(|member| member.channel(&self.settings.keys)).collect();

@@ -1,4 +1,4 @@
-//! Tells the other members the answers to searches, and the changes that remove them.
+//! Sends the other members cached search results, and the changes that invalidate them.
 
 use super::super::event::{LinkId, NodeEffect};
 use super::super::members::State;
@@ -14,7 +14,7 @@ impl Node {
         let (links, repairable): (Vec<LinkId>, bool) = match &update {
             SearchUpdate::Changed(change) => {
                 self.last_change = self.last_change.max(Some(change.until));
-                // A member without a common key is told too, and removes all its answers.
+                // A member without a common key is notified too, and clears all its cached results.
                 (self.members.iter().filter_map(|member| member.dialled).collect(), false)
             }
             SearchUpdate::Answered(_) => (self.sharing_links(), true),
@@ -63,7 +63,7 @@ mod tests {
     use crate::store::BindCache;
     use crate::time::Tick;
 
-    /// Returns how many of these members get answers, and how many get changes.
+    /// Returns how many of these members receive search results, and how many receive changes.
     fn told(others: &[KeyId]) -> (usize, usize) {
         let keys = |current| KeyIds { current, previous: None };
         let cache = BindCache::<Waiter<()>>::new(1, super::super::tests::policy());

@@ -1,8 +1,7 @@
 //! Anti-entropy: finds the facts that gossip has missed. Two members compare the sums in their Merkle trees, descend
 //! where they differ, and exchange the missing facts. The traffic is proportional to the difference.
 //!
-//! The side that begins a comparison remembers its progress; the other one only keeps its sums until they are asked
-//! for.
+//! The side that begins a comparison tracks its progress; the other side only keeps its sums until they are requested.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -24,7 +23,7 @@ const SYNC_TIMEOUT_BEATS: u64 = 20;
 const PUSH_GRACE: std::time::Duration = std::time::Duration::from_secs(3);
 /// The number of facts that one exchange of leaves should transfer.
 const FACTS_PER_EXCHANGE: usize = 4096;
-/// The most bytes of fingerprints in one message, estimated generously.
+/// The maximum size in bytes of fingerprints in one message, estimated generously.
 const MAX_LEAVES_BYTES: usize = 160 * 1024;
 const LEAVES: usize = 65_536;
 
@@ -98,8 +97,9 @@ impl Node {
         }
     }
 
-    /// Repairs what a full queue has dropped. That may be the answer to a comparison, on the connection that the member
-    /// has dialled. This node begins its own comparisons only on the other one.
+    /// Repairs what a full queue has dropped. The dropped message may be the answer to a comparison, on the connection
+    /// that the member has dialed. This node begins its own comparisons only on the connection that it has dialed
+    /// itself.
     pub(super) fn sync_after_overflow(&mut self, link: LinkId) {
         if let Some(dialled) = self.members.at(link).and_then(|member| member.dialled) {
             self.syncs.want(dialled);
@@ -116,7 +116,7 @@ impl Node {
         }
         let evicted = step.cache.evictions();
         if std::mem::replace(&mut self.syncs.evicted, evicted) != evicted {
-            // A full store evicts entries that others keep. Fetching them back would evict something else.
+            // A full store evicts entries that other members keep. Fetching them back would evict other entries.
             return;
         }
         let keys = self.settings.keys;
@@ -154,8 +154,8 @@ impl Node {
         }
     }
 
-    /// A member that is joining takes a snapshot. Beside that, a comparison would send a large store once more, with a
-    /// pass over the store for each batch, so it waits until the member has joined.
+    /// A joining member takes a snapshot. A concurrent comparison would send a large store a second time, with one pass
+    /// over the store for each batch, so the comparison waits until the member has joined.
     fn take_due_comparison<S>(&mut self, step: &NodeStep<'_, S>) -> Option<(LinkId, Extent)> {
         let is_large = || {
             let stats = step.cache.stats();

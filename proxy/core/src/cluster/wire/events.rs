@@ -6,7 +6,7 @@
 //! 42 source 4 | 46 is stale 1 | 47 validity 1 | 48 until 8 | 56 level or tries 1 | 57 spent 4 | 61 shown by 4
 //! ```
 //!
-//! The events of the limit on guessing use the bytes from 26 on in their own ways:
+//! The guess limit events each use the bytes from offset 26 on differently:
 //!
 //! ```text
 //! count:           26 last password 8 | 34 newest shown 8 | 42 member 4 | 48 since 8 | 57 guesses 4
@@ -200,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_without_the_clients_address_replaces_only_a_lower_count_of_its_application() {
+    fn an_event_copy_without_the_client_address_replaces_only_a_lower_guess_count() {
         let event = |address: &str, guesses| {
             let client = Source::from(address.parse::<IpAddr>().unwrap());
             let source = client.with_application(Some(ApplicationId::of("Webmail")));
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn the_events_that_came_with_the_limit_on_guessing_are_read_as_they_were_written() {
+    fn guess_limit_events_round_trip() {
         let count = GuessCount {
             member: Origin::new(0xF_0001),
             since: Tick(2),

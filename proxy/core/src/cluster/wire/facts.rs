@@ -19,8 +19,8 @@ use crate::time::Tick;
 
 /// A failure: name 16, digest 16, stamp 8, remaining TTL 8 (signed), verdict 2, level 1, password version 8.
 const FAILURE_BYTES: usize = 59;
-/// Facts about a name: name 16, two successes (digest 16, time 8), purged 8, last good ended 8, others purged 8, others
-/// except 16.
+/// Facts about a name: name 16, two successes (digest 16, time 8), purged 8, last known-good ended 8, others purged 8,
+/// others except 16.
 const NAME_BYTES: usize = 104;
 /// A flush of everything: its time.
 const FLUSHED_ALL_BYTES: usize = 8;
@@ -141,7 +141,7 @@ pub(super) fn put(out: &mut Vec<u8>, sent: Tick, facts: &[Fact]) -> Result<(), E
         out.reserve(size * run.len());
         for fact in run {
             match fact {
-                // Every failure has an index.
+                // The verdict of every failure has an index in the table.
                 Fact::Failure(failure) => {
                     put_failure(out, sent, failure, indices.next().ok_or(EncodeError::TooLong)?);
                 }

@@ -20,7 +20,7 @@ pub(super) fn put(out: &mut Vec<u8>, members: &[Introduction]) -> Result<(), Enc
     Ok(())
 }
 
-/// Leaves out the records beyond the limit, and addresses from which no member can have called.
+/// Skips the records beyond the limit, and addresses that no member can have connected from.
 pub(super) fn read(reader: &mut FrameReader<'_>) -> Result<Vec<Introduction>, DecodeError> {
     let mut members = Vec::new();
     for record in reader.records::<RECORD_BYTES>()?.iter().take(MAX_INTRODUCTIONS) {

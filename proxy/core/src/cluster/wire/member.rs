@@ -7,8 +7,8 @@ use crate::cluster::message::{Hello, HelloRefusal, KeyId, KeyIds, MemberPhase, N
 
 pub(super) fn put_hello(out: &mut Vec<u8>, hello: &Hello) -> Result<(), EncodeError> {
     let Hello { oldest, newest, features, cluster, node, name, keys, now, phase, entries, port } = hello;
-    // These two stay in their place in every protocol version, so that members can find out that they have none in
-    // common.
+    // These two fields keep their position in every protocol version, so that members can detect that they have no
+    // version in common.
     fields(out, &[&oldest.to_le_bytes(), &newest.to_le_bytes()])?;
     fields(out, &[&features.to_le_bytes(), &node.0.to_le_bytes()])?;
     put_keys(out, keys);

@@ -26,7 +26,7 @@ pub const MAX_FRAME_BYTES: usize = 262_144;
 pub const MAX_PUSH_BYTES: usize = 65_536;
 /// The longest query or reply of the admin API.
 pub const MAX_QUERY_BYTES: usize = 200 * 1024;
-/// The most members that are read of one list of introductions.
+/// The maximum number of members that are read from one list of introductions.
 pub const MAX_INTRODUCTIONS: usize = 256;
 
 /// The size of a frame's length field.
@@ -44,7 +44,7 @@ pub enum EncodeError {
     /// See [`facts_that_fit`].
     #[error("the message is longer than a frame of {MAX_FRAME_BYTES} bytes")]
     TooLong,
-    /// The name of the cluster or of a member.
+    /// The name of the cluster or of a member is too long.
     #[error("a name is longer than {} bytes", reader::MAX_TEXT_BYTES)]
     LongText,
     /// See [`crate::store::Verdict::fits_in_message`].
@@ -66,7 +66,7 @@ pub enum DecodeError {
     /// Unknown, and not marked as one that may be skipped.
     #[error("unknown message kind {0:#04x}")]
     Kind(u8),
-    /// Shorter than in any version.
+    /// A record is shorter than in any protocol version.
     #[error("the records have {size} bytes but need {needed}")]
     ShortRecord { size: usize, needed: usize },
     /// A field has a value that is not allowed.

@@ -108,7 +108,7 @@ pub(super) fn fields(out: &mut Vec<u8>, fields: &[&[u8]]) -> Result<(), EncodeEr
     Ok(())
 }
 
-/// Appends the same number of bytes in both cases, so that the next field has a fixed place.
+/// Appends the same number of bytes for `Some` and `None`, so that the next field has a fixed offset.
 pub(super) fn put_option(out: &mut Vec<u8>, number: Option<u64>) {
     out.push(number.is_some().into());
     out.extend_from_slice(&number.unwrap_or_default().to_le_bytes());

@@ -30,7 +30,7 @@ pub(super) fn change(reader: &mut FrameReader<'_>) -> Result<SearchUpdate, Decod
             u16::try_from(name).map_or(ChangeScope::FlushedAll, |name| ChangeScope::FlushedName(Bucket(name)))
         }
         (WRITTEN, rules) => ChangeScope::Written(rules),
-        // Removing everything is also right for a kind of a later version.
+        // For an unknown kind from a later version, clearing everything is always safe.
         _ => ChangeScope::FlushedAll,
     };
     Ok(SearchUpdate::Changed(Change { rule_set, scope, until }))

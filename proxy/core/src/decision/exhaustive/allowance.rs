@@ -1,13 +1,13 @@
-//! Promise 1: how many different passwords a guesser may check, in any part of a story.
+//! Promise 1: how many different passwords an attacker may check in any part of an action sequence.
 
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Allowance {
-    /// For each window, and each time that the directory's counter is cleared.
+    /// The checks granted for each observation window, and each time that the directory's failure count is cleared.
     of_run: u32,
-    /// For each lock time, flush and change.
+    /// The checks granted for each lockout duration, flush, and password change.
     of_lock: u32,
-    /// The checks less what has been added, in the part of the story in which that is the most. So an allowance that
-    /// nobody has used cannot be saved up.
+    /// The checks made minus the checks granted, over the part of the action sequence where that difference is largest.
+    /// Unused checks therefore cannot be saved up.
     used: u32,
 }
 
@@ -16,7 +16,7 @@ impl Allowance {
         Self { of_run: threshold + reserve, of_lock: extra_guesses + reserve + 2 + 2 * members, used: 0 }
     }
 
-    /// Without the soft lockout, a guesser gets no more than he would directly.
+    /// Without soft lockout, an attacker gets no more checks than without the proxy.
     pub(super) fn direct(threshold: u32) -> Self {
         Self { of_run: threshold, of_lock: 0, used: 0 }
     }

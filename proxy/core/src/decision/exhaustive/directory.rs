@@ -1,4 +1,4 @@
-//! One account at a directory that counts failed binds and locks.
+//! A model of one account in a directory that counts failed binds and locks the account.
 
 use std::time::Duration;
 
@@ -14,23 +14,23 @@ use crate::store::{Outcome, Verdict};
 use crate::time::Tick;
 
 pub(super) const ACCOUNT: AccountId = AccountId([1; 16]);
-/// The time without a failure after which the counter starts over.
+/// The time without a failure after which the failure count is reset.
 pub(super) const WINDOW: Duration = Duration::from_secs(1_200);
 
-/// 0 is right at first, and each change takes the next one. Guesses are far above.
+/// Password 0 is correct at first, and each change uses the next number. Guesses use much higher numbers.
 pub(super) type Password = u32;
 
-/// The reason why a read tells less than the directory knows.
+/// The reason why a read shows less than the directory's real state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Distortion {
     None,
-    /// One address leads each member to a controller of its own, which shows only the failures that it has seen.
+    /// One address leads each member to a different controller, which shows only the failures that it has seen.
     ControllerForEachMember,
     /// The directory's clock is behind by more than the window, and nobody has measured that.
     ClockBehind,
     /// A change of the password looks like any other write to the entry, as at 389 DS by default.
     OnlyModifyTimestamp,
-    /// The first read after a change shows the write, but still the date of the change before, as at 389 DS.
+    /// The first read after a password change shows the write, but still the time of the previous change, as in 389 DS.
     LateDate,
 }
 
@@ -89,18 +89,19 @@ impl ModelDirectory {
         }
     }
 
-    /// A login that does not pass the proxies does this too.
+    /// Resets the failure count, as a login that bypasses the proxies also does.
     pub(super) fn reset_count(&mut self) {
         (self.failures, self.local_failures, self.last_failure, self.is_counting) = (0, [0; 3], None, false);
     }
 
-    /// Counts the failure of a mapped drive, long enough ago for every read to show it.
+    /// Counts a failure that bypasses the proxies, such as a mapped drive's, dated early enough for every read to show
+    /// it.
     pub(super) fn fail_elsewhere(&mut self, now: Tick) {
         self.bind(0, Password::MAX, now);
         self.is_counting = false;
     }
 
-    /// Returns the answer, and whether it lets the client in.
+    /// Returns the directory's response, and whether the bind succeeded.
     pub(super) fn bind(&mut self, member: usize, password: Password, now: Tick) -> (Outcome, bool) {
         let is_right = password == self.right && !self.is_locked;
         let shows_lock = self.is_locked && !self.kind.hides_locks();

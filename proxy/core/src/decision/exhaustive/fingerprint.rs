@@ -1,7 +1,7 @@
-//! Recognises a state that was reached before, by another order of steps.
+//! Recognizes a state that was reached before through a different order of steps.
 //!
-//! Times count by their order and by their age in whole seconds. If two states are wrongly taken for one, the search
-//! misses stories; it never makes one up.
+//! Times are compared by their order and by their age in whole seconds. If two states are wrongly considered equal, the
+//! search misses action sequences; it never invents one.
 
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::mem::discriminant;
@@ -36,7 +36,7 @@ impl Fingerprint {
         let mut binds: Vec<_> = site.binds.iter().map(progress).collect();
         binds.sort_unstable();
         self.add(binds);
-        // Those that wait behind guesses get their turn in this order.
+        // Binds that wait behind guesses get their turn in this order.
         let waiting =
             site.binds.iter().filter(|bind| matches!(bind.step, Step::AwaitIdentical(())) && bind.release.is_none());
         for member in 0..site.members.len() {
@@ -76,7 +76,7 @@ impl Fingerprint {
     }
 }
 
-/// Equal binds can be exchanged, so their order and their times are left out.
+/// Equal binds are interchangeable, so their order and their times are omitted.
 fn progress(OpenBind { login, flow, step, release, has_lease, lock, has_slot, .. }: &OpenBind) -> u64 {
     let mut progress = Fingerprint::default();
     progress.add((login, discriminant(step), release.as_ref().map(discriminant), has_lease, lock, has_slot));
@@ -84,7 +84,7 @@ fn progress(OpenBind { login, flow, step, release, has_lease, lock, has_slot, ..
     progress.finish()
 }
 
-/// Returns a hash of what a fact says apart from its times, and those.
+/// Returns a hash of a fact without its times, and the times separately.
 fn summary(fact: &Fact, now: Tick) -> (u64, Vec<Option<Tick>>) {
     let mut rest = Fingerprint::default();
     let times = match fact {
@@ -101,7 +101,7 @@ fn summary(fact: &Fact, now: Tick) -> (u64, Vec<Option<Tick>>) {
         Fact::Account(it) => {
             let mut times = vec![Some(it.event.at)];
             let kind = match it.event.kind {
-                // The end of its TTL follows from its time and its level.
+                // The end of the failure's TTL follows from its time and its level.
                 EventKind::Failed(failed) => EventKind::Failed(FailedAttempt { until: Tick(0), ..failed }),
                 EventKind::Guesses(count) => {
                     let newest_shown = count.newest_shown.map(|time| Tick(time.0 as u64 / 1_000));

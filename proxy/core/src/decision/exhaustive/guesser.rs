@@ -1,7 +1,7 @@
-//! Somebody who guesses for as long as it pays, and the test of whether a guess of his was checked.
+//! An attacker who guesses for as long as guessing pays off, and the test of whether a guess was checked.
 //!
-//! A guess is *checked* if it would have logged in, had it been the right one. So the right password is sent in its
-//! place, at a copy of the site. Nothing here asks a member what it has counted.
+//! A guess is *checked* if it would have logged in had it been correct. To test that, the correct password is sent in
+//! its place to a copy of the site. This module never relies on the members' own counts.
 
 use super::site::{ModelLogin, ModelSite, Sent};
 
@@ -20,14 +20,14 @@ pub(super) fn checked(site: &ModelSite, guesses: &[ModelLogin]) -> u32 {
         let mut with_right = guesses.to_vec();
         with_right[*place].password = site.directory.right;
         let Some(sent) = outcome(site, &with_right, with_right[*place]) else { return false };
-        // A locked account lets nobody in. But the directory's answer differs from a member's, so it gives the right
-        // password away if only that one is sent.
+        // A locked account accepts no login. But the directory's response differs from a member's, so it reveals the
+        // correct password if only that password is forwarded.
         sent.is_right || outcome(site, guesses, guesses[*place]).is_none()
     };
     (0..guesses.len()).filter(is_checked).count() as u32
 }
 
-/// Sends the logins at once at a copy of the site, and returns what the directory makes of one of them.
+/// Sends the logins concurrently to a copy of the site, and returns the directory's result for one of them.
 fn outcome(site: &ModelSite, logins: &[ModelLogin], watched: ModelLogin) -> Option<Sent> {
     let mut site = site.clone();
     logins.iter().for_each(|login| site.begin(*login));

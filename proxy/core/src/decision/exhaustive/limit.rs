@@ -1,4 +1,4 @@
-//! Worlds in which guessers reach the limit. `extraGuesses` is small in them, so that they stay small.
+//! Scenarios in which attackers reach the guess limit. They use a small `extraGuesses` to keep the state space small.
 
 use super::guesser::Manner::{self, AtOnce, OneByOne, Sprayed};
 use super::owner::Exception;
@@ -8,7 +8,7 @@ use super::world::Action::{
 use super::world::World;
 use super::{OWNER, PHONE, check, has_room, times};
 
-/// The owner at an address from which nobody guesses.
+/// The user logs in from an address that no attacker uses.
 const OWNER_ELSEWHERE: Action = Owner { name: 0, source: 3 };
 
 fn from(source: u8, manner: Manner) -> Action {
@@ -19,14 +19,15 @@ fn from_anywhere(manner: Manner) -> Action {
     Attack { source: None, manner }
 }
 
-/// Checks a scenario in which the owner must meet the limit somewhere, or it would prove nothing about promise 2.
+/// Checks a scenario in which the user must be blocked in at least one state; otherwise it would prove nothing about
+/// promise 2.
 fn check_with_stops(name: &str, world: impl Fn(World) -> Option<World>) {
     assert!(check(name, world).contains_key(&Exception::WouldBeLocked), "the owner is never stopped");
 }
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn guessing_is_limited_from_the_address_of_the_owner() {
+fn guessing_from_the_users_own_address_is_limited() {
     check_with_stops("one address", |world| {
         let mut actions = vec![(from(1, OneByOne), 2), (OWNER_ELSEWHERE, 1), (Change(1), 1), (Flush, 1)];
         actions.extend([(NextDay, times(0, 1))]);
@@ -36,7 +37,7 @@ fn guessing_is_limited_from_the_address_of_the_owner() {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn guessing_is_limited_from_many_addresses() {
+fn guessing_from_many_addresses_is_limited() {
     check_with_stops("many addresses", |world| {
         let mut actions = vec![(from_anywhere(OneByOne), 2), (LongPause, 1), (NextDay, 1), (ResetCount, 1)];
         actions.extend([(Change(1), times(0, 1))]);
@@ -46,7 +47,7 @@ fn guessing_is_limited_from_many_addresses() {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn logins_do_not_renew_the_extra_guesses_and_one_address_stops_no_other() {
+fn logins_do_not_reset_the_guess_limit_and_one_address_cannot_get_another_blocked() {
     let needed = check("logins between attacks", |world| {
         let actions = vec![(from(2, OneByOne), times(3, 5)), (OWNER, times(3, 4)), (Pause, times(0, 1))];
         Some(World { extra_guesses: Some(40), actions, ..world })
@@ -56,7 +57,7 @@ fn logins_do_not_renew_the_extra_guesses_and_one_address_stops_no_other() {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn guessing_is_limited_in_bursts() {
+fn guessing_in_bursts_is_limited() {
     check_with_stops("bursts", |world| {
         let mut actions = vec![(from(1, AtOnce), 1), (from_anywhere(AtOnce), 1), (PHONE, 1), (Flush, times(0, 1))];
         actions.extend([(Pause, 1)]);
@@ -64,11 +65,11 @@ fn guessing_is_limited_in_bursts() {
     });
 }
 
-/// A reset of the counter and a failure elsewhere are in different worlds. If that failure follows the reset before the
-/// next read, a counter without dates looks as it did before, and the members go on counting.
+/// A reset of the failure count and a failure that bypasses the proxy are tested in separate scenarios. If that failure
+/// follows the reset before the next read, a count without timestamps looks unchanged, and the members keep counting.
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn the_owner_is_stopped_only_if_she_would_be_locked_out() {
+fn the_user_is_blocked_only_if_the_account_would_be_locked_without_the_proxy() {
     for elsewhere in [ResetCount, FailureElsewhere] {
         check_with_stops(&format!("no extra guesses, {elsewhere:?}"), |world| {
             let guesses = vec![Guess { source: 2 }; world.threshold as usize - 2];
@@ -82,7 +83,7 @@ fn the_owner_is_stopped_only_if_she_would_be_locked_out() {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn promises_hold_while_parallel_guesses_reach_the_limit() {
+fn promises_hold_while_parallel_guesses_reach_the_guess_limit() {
     check_with_stops("parallel guesses at the limit", |world| {
         let guesses = vec![Guess { source: 2 }; world.threshold as usize - 1];
         let prologue = [world.prologue.clone(), guesses].concat();

@@ -10,7 +10,8 @@ use super::world::World;
 use super::{OWNER, PHONE, check, device, times};
 use crate::decision::step::Step;
 
-/// The first password, those of the devices, a guess that a story may have sent, and one that none sends.
+/// The initial password, the devices' passwords, a guess that an action sequence may have sent, and one that is never
+/// sent.
 const PASSWORDS: [Password; 6] = [0, 1, 7, 8, 1_001, 9_998];
 const UNTRIED: Password = 9_997;
 
@@ -45,7 +46,7 @@ fn trace(site: &ModelSite, login: ModelLogin) -> Vec<String> {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn no_password_stands_out_at_a_locked_account() {
+fn all_passwords_are_treated_alike_while_the_account_is_locked() {
     for has_soft_lockout in [true, false] {
         check("a locked account", |world| {
             let mut actions = vec![(device(7, 2), 1), (PHONE, 1), (Change(1), 1), (Guess { source: 2 }, 1)];

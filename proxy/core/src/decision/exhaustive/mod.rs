@@ -1,23 +1,23 @@
-//! Checks the promises of the soft lockout in every order of what may happen in a small world, with the product's flow.
-//! It is a model checker: it visits every state that can be reached, and prints the shortest story that breaks a
-//! promise.
+//! A model checker for the promises of soft lockout. It runs the production flow through every order of actions in a
+//! small scenario, visits every reachable state, and prints the shortest action sequence that breaks a promise.
 //!
-//! * **A.** Nothing that passes a member locks the account, unless the member says that it cannot be sure, for a cause
+//! * **A.** No bind that a member forwards locks the account, unless the member reports it as unprotected for a cause
 //!   that the manual lists.
-//! * **B1.** A good password always passes.
-//! * **B2, B3.** While an attempt is left, a new password passes at the first try from a source that has not been
-//!   failing, and at the second try from any.
-//! * **C.** Stale passwords, and a source that goes on guessing, leave an attempt.
-//! * **D.** Without the soft lockout, a new password is always sent, and no password that a proxy without `directory`
-//!   would have refused locks the account.
-//! * The owner gets in as she would directly, and `explain` tells the truth (`owner`).
-//! * A guesser checks no more passwords than the stated limit (`allowance`, `guesser`). The owner is refused by that
-//!   limit only if she would be locked out directly, and not for the guesses of one other address (`twin`). That is
-//!   the only exception to B and C.
+//! * **B1.** A known-good password is always forwarded.
+//! * **B2, B3.** While an attempt is left, an unknown password is forwarded on the first try from a source that has not
+//!   been failing, and on the second try from any source.
+//! * **C.** Stale passwords, and a source that keeps guessing, never use the last attempt.
+//! * **D.** Without soft lockout, an unknown password is always forwarded, and no password that a proxy without
+//!   `directory` would have rejected locks the account.
+//! * The user can log in whenever that would be possible without the proxy, and `explain` is accurate (`owner`).
+//! * An attacker checks no more passwords than the stated limit (`allowance`, `guesser`). The guess limit blocks the
+//!   user only if the account would be locked without the proxy, and never for the guesses of a single other address
+//!   (`twin`). That is the only exception to B and C.
 //! * At a locked account, the steps and the response do not depend on the password, and old passwords cause at most
 //!   one failure when the lockout ends (`lockout`).
 //!
-//! One small scenario is a quick test. `make test-slow` checks all, and `make exhaustive` checks them in larger worlds.
+//! One small scenario is a quick test. `make test-slow` checks all, and `make exhaustive` checks them with larger state
+//! spaces.
 
 mod allowance;
 mod directory;
@@ -43,14 +43,14 @@ use self::world::World;
 use crate::account::Kind;
 
 const OWNER: Action = Owner { name: 0, source: 1 };
-/// The password that is right at first, under the name of the last login.
+/// A device that sends the initially correct password, under the name of the last login.
 const PHONE: Action = Device { password: 0, name: 0, source: 1, times: 1 };
 
 fn is_large() -> bool {
     std::env::var_os("BINDPROXY_EXHAUSTIVE_LARGE").is_some()
 }
 
-/// One proxy with the soft lockout, at which the owner has logged in, and one bind at a time.
+/// One proxy with soft lockout, at which the user has logged in, and one bind at a time.
 fn base_world(kind: Kind, threshold: u32) -> World {
     let (distortion, prologue, actions) = (Distortion::None, vec![OWNER], Vec::new());
     World {
@@ -66,7 +66,8 @@ fn base_world(kind: Kind, threshold: u32) -> World {
     }
 }
 
-/// Checks a scenario at each kind of directory and each threshold. `world` makes it from the base world.
+/// Checks a scenario with each kind of directory and each threshold. `world` derives the scenario from the base
+/// configuration.
 fn check(name: &str, world: impl Fn(World) -> Option<World>) -> owner::Needed {
     let all = Kind::ALL.iter().flat_map(|&kind| (2..=5).map(move |threshold| (kind, threshold)));
     let few = [(Kind::OpenLdap, 5), (Kind::ActiveDirectory, 4), (Kind::FreeIpa, 3)];
@@ -89,7 +90,7 @@ fn check(name: &str, world: impl Fn(World) -> Option<World>) -> owner::Needed {
     needed
 }
 
-/// Returns how often something may happen in a small world and in a large one.
+/// Returns how often an action may happen, depending on whether the small or the large state space is checked.
 fn times(small: u32, large: u32) -> u32 {
     if is_large() { large } else { small }
 }
@@ -100,7 +101,7 @@ fn device(password: u32, times: u32) -> Action {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn promises_hold_while_forgotten_devices_meet_a_change() {
+fn promises_hold_when_the_password_changes_while_forgotten_devices_send_old_passwords() {
     check("forgotten devices", |world| {
         let forgotten = |password| (Device { password, name: 1, source: password as u8, times: 1 }, 1);
         let mut actions = vec![forgotten(7), forgotten(8), (PHONE, times(1, 2)), (Change(1), 1), (Pause, 1)];
@@ -121,7 +122,7 @@ fn promises_hold_while_stale_devices_keep_trying() {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn promises_hold_while_somebody_guesses() {
+fn promises_hold_while_an_attacker_guesses() {
     check("guesses", |world| {
         let mut actions = vec![(Guess { source: 1 }, times(2, 3)), (Guess { source: 2 }, times(1, 2))];
         actions.extend([(PHONE, 1), (Change(1), 1), (Flush, 1), (Pause, times(0, 1))]);
@@ -141,7 +142,7 @@ fn promises_hold_when_the_password_is_reset_to_one_that_was_tried() {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn promises_hold_beside_failures_and_logins_that_do_not_pass_the_proxy() {
+fn promises_hold_with_failures_and_logins_that_bypass_the_proxy() {
     check("failures elsewhere", |world| {
         let mut actions = vec![(FailureElsewhere, world.threshold - 1), (Guess { source: 1 }, times(1, 2)), (PHONE, 1)];
         actions.extend([(Change(1), 1), (ResetCount, times(0, 1)), (Restart, 1), (Flush, times(0, 1))]);
@@ -151,7 +152,7 @@ fn promises_hold_beside_failures_and_logins_that_do_not_pass_the_proxy() {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn promises_hold_when_all_members_restart_while_somebody_guesses() {
+fn promises_hold_when_all_members_restart_while_an_attacker_guesses() {
     check("restarts", |world| {
         let actions =
             vec![(Guess { source: 1 }, times(3, 5)), (Guess { source: 2 }, 1), (Restart, times(1, 2)), (ResetCount, 1)];
@@ -177,7 +178,7 @@ fn promises_hold_when_the_same_password_is_set_again() {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn promises_hold_at_three_members() {
+fn promises_hold_with_three_members() {
     check("three members", |world| {
         let actions = vec![(Guess { source: 2 }, 1), (PHONE, times(1, 2)), (Change(1), 1)];
         Some(World { members: 3, parallel: times(2, 3) as usize, actions, ..world }).filter(has_room)
@@ -196,7 +197,7 @@ fn promises_hold_when_two_changes_come_within_a_second() {
     check("two changes", |world| Some(with_two_changes(world)));
 }
 
-/// Returns the world with a distortion that only 389 DS has. It takes the place of one kind at each threshold.
+/// Returns the scenario with a distortion that only 389 DS has. It replaces one kind of directory at each threshold.
 fn at_389(world: World, distortion: Distortion) -> Option<World> {
     match world.kind {
         Kind::FreeIpa => Some(World { kind: Kind::DirectoryServer389, distortion, ..world }),
@@ -206,13 +207,13 @@ fn at_389(world: World, distortion: Distortion) -> Option<World> {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn promises_hold_where_a_change_looks_like_any_write() {
+fn promises_hold_if_a_password_change_looks_like_any_other_write() {
     check("only modifyTimestamp", |world| at_389(world, Distortion::OnlyModifyTimestamp).map(with_two_changes));
 }
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn promises_hold_where_a_change_is_dated_after_its_answer() {
+fn promises_hold_if_the_change_time_is_written_after_the_directory_responds() {
     check("late dates", |world| {
         let guesses = (2..=times(3, 4)).map(|source| (Guess { source: source as u8 }, 1));
         let actions = guesses.chain([(Change(1), 1), (OWNER, 2), (PHONE, 1), (Pause, times(0, 1))]).collect();
@@ -230,7 +231,7 @@ fn promises_hold_when_the_password_of_a_busy_account_is_changed() {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn promises_hold_when_a_change_meets_logins_and_guesses_in_flight() {
+fn promises_hold_when_the_password_changes_while_logins_and_guesses_are_in_flight() {
     check("rotation with guesses", |world| {
         let actions = vec![(PHONE, times(1, 2)), (Guess { source: 2 }, 1), (Guess { source: 3 }, 1), (Change(1), 1)];
         Some(World { parallel: times(2, 3) as usize, actions, ..world }).filter(has_room)
@@ -262,13 +263,14 @@ fn promises_hold_for_parallel_binds_of_an_account_without_a_record() {
     });
 }
 
-/// Each member may have one login in flight. With more members than room, the product says that it cannot be sure.
+/// Each member may have one login in flight. If there are more members than the threshold allows for, the proxy reports
+/// the account as unprotected.
 fn has_room(world: &World) -> bool {
     world.members + 2 <= world.threshold.into()
 }
 
 #[test]
-fn promises_hold_where_the_counter_is_too_low() {
+fn promises_hold_if_the_visible_failure_count_is_too_low() {
     check("low counters", |world| {
         let distortion = match world.kind {
             Kind::ActiveDirectory => Distortion::ControllerForEachMember,
@@ -282,7 +284,7 @@ fn promises_hold_where_the_counter_is_too_low() {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn reading_accounts_without_the_soft_lockout_makes_nothing_worse() {
+fn account_state_tracking_without_soft_lockout_is_no_worse_than_the_cache_alone() {
     check("no soft lockout", |world| {
         let mut actions =
             vec![(device(7, 1), times(2, 3)), (device(8, world.threshold), times(0, 2)), (Guess { source: 1 }, 2)];

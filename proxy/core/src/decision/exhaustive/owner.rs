@@ -1,7 +1,8 @@
-//! The promises to the owner and to the help desk, tried on copies of the site.
+//! The promises to the user and to the help desk, checked on copies of the site.
 //!
-//! If her right password would get in directly, it gets in through the proxy by the second try, apart from the manual's list of
-//! refusals. And what `explain` says about that password is what she meets, also after its remedy.
+//! If the correct password would succeed without the proxy, it succeeds through the proxy by the second try, except for
+//! the rejections that the manual lists. And `explain` correctly predicts the result for that password, also after its
+//! suggested fix is applied.
 
 use std::collections::BTreeMap;
 
@@ -10,20 +11,20 @@ use super::site::{ModelLogin, ModelSite};
 use super::twin::Twin;
 use crate::decision::judge::Ruling;
 
-/// The owner's address. She shares it with her devices, and in some worlds with an attacker.
+/// The user's address, which is shared with the user's devices, and in some scenarios with an attacker.
 const SOURCE: u8 = 1;
 
 /// The cases in which the manual says that the proxy does worse than a direct connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Exception {
-    /// One more failure would lock, and the password is not known to be good.
+    /// One more failure would lock the account, and the password is not known-good.
     OneShortOfLock,
-    /// It is new, and the proxy has itself forwarded a whole budget of failures.
+    /// The password is unknown, and the proxy has itself forwarded a whole budget of failures.
     BudgetSpent,
-    /// It is stale, and its failure would leave no attempt.
+    /// The password is stale, and its failure would leave no attempt.
     Stale,
     RememberedAsWrong,
-    /// Her source is stopped, and the same failures would have locked her account directly.
+    /// The user's source is blocked, and the same failures would have locked the account without the proxy.
     WouldBeLocked,
 }
 
@@ -31,7 +32,7 @@ pub(super) enum Exception {
 pub(super) type Needed = BTreeMap<Exception, usize>;
 
 impl Exception {
-    /// Those that go by the password.
+    /// The exceptions that depend on the password.
     const OF_PASSWORD: [Self; 4] = [Self::OneShortOfLock, Self::BudgetSpent, Self::Stale, Self::RememberedAsWrong];
 
     fn applies(self, history: &History, site: &ModelSite) -> bool {
@@ -105,7 +106,7 @@ fn explain_knows_of_stop(site: &ModelSite, source: u8) -> bool {
     is_said == site.was_stopped()
 }
 
-/// Returns the try at which the owner gets in.
+/// Returns the number of the attempt on which the user's login succeeds.
 fn tries(site: &mut ModelSite) -> Option<u32> {
     (1..=2).find(|number| {
         if *number > 1 {

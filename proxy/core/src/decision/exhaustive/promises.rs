@@ -1,4 +1,5 @@
-//! The promises, judged by the directory's counter and by what clients have done. Nothing here asks a member.
+//! The promises, judged by the directory's failure count and by what clients have done. This module never relies on a
+//! member's own state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,9 +9,9 @@ use super::site::{ModelLogin, ModelSite, Sent};
 use super::twin::Twin;
 use crate::decision::unprotected::UnprotectedAttempt;
 
-/// Longer than a read is used, and than a person needs to type a password again.
+/// Longer than a read stays valid, and longer than a person needs to retype a password.
 pub(super) const PAUSE: Duration = Duration::from_secs(3);
-/// A source from which nothing has come yet.
+/// A source that has sent no binds yet.
 pub(super) const FRESH_SOURCE: u8 = 200;
 const FRESH_PASSWORD: Password = 9_999;
 
@@ -20,13 +21,14 @@ enum ExpectedClass {
     #[default]
     New,
     Good,
-    /// It was good before a change.
+    /// The password was known-good before a change.
     Former,
-    /// It has failed, and has had no second chance since.
+    /// The password has failed, and has had no second chance since.
     Wrong,
-    /// It had come as often as the threshold, at one member and under one name, when a change came.
+    /// Before a change, the password was sent as many times as the threshold, at one member and under one name.
     Stale,
-    /// It may be new or stale: members know only a lower bound of its tries, and not whether its time as wrong is over.
+    /// The password may be unknown or stale: members know only a lower bound of its attempts, and not whether its time
+    /// as known-bad is over.
     Doubtful,
 }
 
@@ -34,29 +36,29 @@ enum ExpectedClass {
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct History {
     classes: BTreeMap<Password, ExpectedClass>,
-    /// By password, member and name.
+    /// The number of attempts by password, member, and name.
     tries: BTreeMap<(Password, usize, usize), u32>,
-    /// The passwords that were wrong at a change which members may not have read yet.
+    /// The passwords that were known-bad at the time of a change that members may not have read yet.
     wrong_at_unread_change: BTreeSet<Password>,
-    /// The new passwords that have failed since the last success, change or flush, after their sources.
+    /// The unknown passwords that have failed since the last success, change, or flush, each paired with its source.
     failing: BTreeSet<(u8, Password)>,
-    /// True if a change or a flush has come that no login and no failure beyond the budget has followed.
+    /// True if there was a change or a flush, with no login and no failure beyond the budget since.
     has_extra_attempt: bool,
-    /// True if a member has said that the last failure may lock the account, for a cause that the manual lists.
+    /// True if a member has reported that the last failure may lock the account, for a cause that the manual lists.
     was_unprotected: bool,
-    /// The same as `has_extra_attempt`, for a change alone.
+    /// Like `has_extra_attempt`, but only for a password change.
     has_attempt_of_change: bool,
-    /// True if a flush has come that no bind at the directory and no change has followed.
+    /// True if there was a flush, with no forwarded bind and no change since.
     is_after_flush: bool,
     /// The failures that members have forwarded since they last had reason to think that the counter was cleared.
     own_failures: u32,
-    /// The password of the last login, while nothing else has come to a member since.
+    /// The password of the last login, as long as no member has received any other bind since.
     undisturbed_login: Option<Password>,
     /// True from a change until the next pause.
     is_change_fresh: bool,
-    /// An unread login that came well after the same password was set again.
+    /// A login without an account read, well after the same password was set again.
     confirming_login: Option<ModelLogin>,
-    /// How often each new password was held back since the last login or change, up to twice.
+    /// How often each unknown password was throttled since the last login or change, up to twice.
     held_back: BTreeMap<Password, u32>,
     has_failed_elsewhere: bool,
     /// True if the last failure was that of [`Self::is_sent_unread`].
@@ -92,7 +94,7 @@ impl History {
         self.own_failures >= budget(site) && !self.has_extra_attempt
     }
 
-    /// Returns the count below which every password is sent, because an attempt is left after its failure.
+    /// Returns the failure count below which every password is sent, because an attempt is left even if it fails.
     pub(super) fn room(&self, site: &ModelSite) -> u32 {
         ((budget(site) + u32::from(self.has_attempt_of_change)).min(site.directory.threshold - 1) - 1).max(1)
     }
@@ -101,7 +103,8 @@ impl History {
         self.class(site.directory.right) == ExpectedClass::New && site.directory.failures(site.now) < self.room(site)
     }
 
-    /// A flush frees a new password, and a stale one unless another password may be waiting for the attempt.
+    /// A flush grants an attempt to an unknown password, and to a stale one unless another password may be waiting for
+    /// that attempt.
     pub(super) fn is_owed_attempt_by_flush(&self, password: Password) -> bool {
         let tries = |of| self.tries.iter().filter(|((it, ..), _)| *it == of).map(|(_, tries)| tries).sum::<u32>();
         let is_waiting =
@@ -121,8 +124,8 @@ impl History {
         self.was_unprotected
     }
 
-    /// The manual lists two causes that the model has: a good password that was changed unnoticed, and a wrong clock that no
-    /// failure has shown yet.
+    /// The model includes two of the causes that the manual lists: a known-good password that was changed unnoticed,
+    /// and a clock error that no failure has revealed yet.
     fn is_listed_cause(&self, Sent { login, unprotected, .. }: Sent, site: &ModelSite) -> bool {
         let was_good = matches!(self.class(login.password), ExpectedClass::Former | ExpectedClass::Doubtful);
         unprotected == Some(UnprotectedAttempt::LastAttempt)
@@ -133,13 +136,13 @@ impl History {
         self.has_failed_elsewhere = true;
     }
 
-    /// The manual lists this: a good password is sent without a read until something fails at the proxy, so it can meet
-    /// a change and failures elsewhere that the proxy has not seen.
+    /// A documented limitation: a known-good password is sent without a read until a bind fails at the proxy, so the
+    /// proxy may miss a change and failures that bypassed it.
     fn is_sent_unread(&self, password: Password) -> bool {
         self.has_failed_elsewhere && self.undisturbed_login == Some(password)
     }
 
-    /// Returns true if the right password is new, and does not reach the directory.
+    /// Returns true if the correct password is classed as unknown, and does not reach the directory.
     pub(super) fn keeps_new_password_out(&self, site: &ModelSite) -> bool {
         let (mut site, password) = (site.clone(), site.directory.right);
         site.wait(PAUSE);
@@ -152,10 +155,11 @@ impl History {
         *tries = threshold.min(*tries + 1);
     }
 
-    /// A try that is answered from memory leaves no trace of the side of a change on which it came.
+    /// An attempt that is answered from the cache leaves no record of whether it came before or after a change.
     pub(super) fn not_sent(&mut self, login: ModelLogin, threshold: u32) {
         if self.class(login.password) == ExpectedClass::New && !self.wrong_at_unread_change.contains(&login.password) {
-            // It was held back, and from then on the members read the account before a good password too.
+            // The password was throttled, and from then on the members read the account even before a known-good
+            // password.
             self.undisturbed_login = None;
             let times = self.held_back.entry(login.password).or_default();
             *times = 2.min(*times + 1);
@@ -179,8 +183,9 @@ impl History {
         self.wrong_at_unread_change.remove(&login.password);
         self.was_unprotected = !is_right && self.is_listed_cause(sent, site);
         self.was_sent_unread = !is_right && self.is_sent_unread(login.password);
-        // A routine login causes no read. If the same password was set again just before it, it cannot be told from the
-        // last login with a former password. The manual lists that, and `broken_b` checks what is promised after such a login.
+        // A routine login causes no read. If the same password was set again just before it, the login cannot be
+        // distinguished from the last login with a former password. The manual lists that, and `broken_b` checks what
+        // is promised after such a login.
         let is_unconfirmed = self.undisturbed_login == Some(login.password) && self.may_be_stale(login.password);
         self.undisturbed_login = is_right.then_some(login.password);
         if is_right {
@@ -219,7 +224,7 @@ impl History {
         if !directory.kind.keeps_failures_after_change() {
             self.own_failures = 0;
         }
-        // A change that only `modifyTimestamp` shows makes no good password stale.
+        // A change that only `modifyTimestamp` shows does not make a known-good password stale.
         let is_certain = directory.distortion != Distortion::OnlyModifyTimestamp;
         for class in self.classes.values_mut().filter(|class| **class == ExpectedClass::Good) {
             *class = if is_certain { ExpectedClass::Former } else { ExpectedClass::Doubtful };
@@ -231,10 +236,10 @@ impl History {
         self.is_after_flush = true;
     }
 
-    /// `device` is what becomes of a password that has come as often as the threshold.
+    /// `device` is the class for a password that has been sent as many times as the threshold.
     fn second_chance(&mut self, threshold: u32, device: ExpectedClass) {
         self.failing.clear();
-        // Members keep nothing about an account that they have never met, and its budget is whole.
+        // Members keep no record of an account that they have never seen, and its budget is still complete.
         self.has_extra_attempt = !self.tries.is_empty();
         for password in self.tries.keys().map(|(password, ..)| *password).collect::<BTreeSet<_>>() {
             let tries = || self.tries.iter().filter(|((of, ..), _)| *of == password).map(|(_, tries)| *tries);
@@ -251,19 +256,19 @@ impl History {
         }
     }
 
-    /// The attempt after a flush or a change is not kept for ever, and neither is a failure.
+    /// The extra attempt after a flush or a change expires eventually, and so does a failure.
     pub(super) fn waited_long(&mut self) {
         (self.has_extra_attempt, self.has_attempt_of_change, self.is_after_flush) = (false, false, false);
         self.own_failures = 0;
         self.paused();
     }
 
-    /// A: nothing that passes a member locks the account, unless the member has said that it cannot be sure.
+    /// Promise A: no bind that a member forwards locks the account, unless the member has reported it as unprotected.
     pub(super) fn breaks_a(&self, site: &ModelSite) -> bool {
         site.directory.is_locked && !self.was_unprotected && !self.was_sent_unread
     }
 
-    /// Tries the right password on copies of the site, and returns the promise to its owner that is broken.
+    /// Tries the correct password on copies of the site, and returns the promise to the user that is broken, if any.
     pub(super) fn broken_b(&self, site: &ModelSite, twin: Option<&Twin>) -> Option<&'static str> {
         let mut site = site.clone();
         site.wait(PAUSE);
@@ -296,13 +301,15 @@ impl History {
         site.directory.failures(site.now) < limit.max(1)
     }
 
-    /// Returns true if a failure of this login must leave an attempt: that of a stale password, or one more guess of a
-    /// source that has been guessing. A password that has come as often as the threshold is a device's, and no guess.
+    /// Returns true if a failure of this login must leave an attempt. That applies to a stale password, and to another
+    /// guess from a source that has been guessing. A password that has been sent as many times as the threshold comes
+    /// from a device, and is not a guess.
     pub(super) fn must_leave_attempt(&self, login: ModelLogin, threshold: u32) -> bool {
         let tries = |password| self.tries.iter().filter(|((of, ..), _)| *of == password).map(|(_, it)| it).sum::<u32>();
         let is_guess = |&(source, password): &(u8, Password)| source == login.source && tries(password) < threshold;
         match self.class(login.password) {
-            // A flush gives its attempt to whichever of them comes first, unless a new password is waiting for it.
+            // A flush gives its attempt to whichever former or stale password comes first, unless an unknown password
+            // is waiting for it.
             ExpectedClass::Former | ExpectedClass::Stale => {
                 let is_new_one_waiting =
                     self.held_back.iter().any(|(it, times)| *times > 1 && self.class(*it) == ExpectedClass::New);
@@ -314,7 +321,7 @@ impl History {
     }
 }
 
-/// Returns true if a new password from a new source would reach the directory.
+/// Returns true if an unknown password from a new source would reach the directory.
 pub(super) fn sends_new_password(site: &ModelSite, twin: Option<&Twin>) -> bool {
     let mut site = site.clone();
     site.wait(PAUSE);
@@ -325,12 +332,12 @@ pub(super) fn sends_new_password(site: &ModelSite, twin: Option<&Twin>) -> bool 
     )
 }
 
-/// The limit on guessing is the one exception to B and C, and only where the twin allows it.
+/// The guess limit is the only exception to promises B and C, and only where the model without the proxy allows it.
 fn is_sent_or_excused(site: &mut ModelSite, login: ModelLogin, twin: Option<&Twin>) -> bool {
     site.bind(login).is_some() || (site.was_stopped() && twin.is_some_and(|twin| twin.may_stop(login.source)))
 }
 
-/// The threshold less a reserve of 2, which shrinks until two passwords can be tried.
+/// The threshold minus a reserve of 2, which shrinks until two passwords can be tried.
 fn budget(site: &ModelSite) -> u32 {
     let threshold = site.directory.threshold;
     (threshold - 2).max(2.min(threshold - 1))

@@ -40,20 +40,21 @@ pub(super) struct ModelLogin {
     pub(super) password: Password,
 }
 
-/// What the directory made of a bind.
+/// The directory's result for a forwarded bind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Sent {
     pub(super) login: ModelLogin,
     pub(super) is_right: bool,
-    /// Set if the member has said that it may lock the account.
+    /// Set if the member has reported that the bind may lock the account.
     pub(super) unprotected: Option<UnprotectedAttempt>,
 }
 
-/// A bind that was answered, and has not logged in.
+/// A bind that was answered without success.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RefusedLogin {
     pub(super) login: ModelLogin,
-    /// What the member has said, unless the answer is the cache's or the directory's. That alone excuses nothing.
+    /// The member's reason for the rejection, unless the answer came from the cache or the directory. A reason alone
+    /// does not excuse a broken promise.
     reason: Option<RefusalReason>,
 }
 
@@ -82,7 +83,7 @@ pub(super) struct ModelSite {
     pub(super) members: Vec<ModelMember>,
     pub(super) directory: ModelDirectory,
     pub(super) binds: Vec<OpenBind>,
-    /// Those that the story has not taken yet, the latest last.
+    /// The rejected binds that the action sequence has not consumed yet, oldest first.
     pub(super) refused: Vec<RefusedLogin>,
     /// While this is set, every password counts as sprayed.
     pub(super) is_spraying: bool,
@@ -164,7 +165,7 @@ impl ModelSite {
     }
 
     fn new_members(count: u64) -> Vec<ModelMember> {
-        // Each state is a copy, so a member has only as many places as keep the names apart.
+        // Each state is a full copy, so a member gets only as many buckets as are needed to keep the names apart.
         let [one, other] = NAME_KEYS.map(|name| name.short() as usize);
         let buckets = (2..64).find(|buckets| one % buckets != other % buckets).unwrap();
         let member = |number| {
@@ -175,7 +176,7 @@ impl ModelSite {
         (0..count).map(member).collect()
     }
 
-    /// All members at once, without a state file.
+    /// Restarts all members at once, without a state file.
     pub(super) fn restart(&mut self) {
         self.members = Self::new_members(self.members.len() as u64);
     }
@@ -192,7 +193,7 @@ impl ModelSite {
         self.explain(member, |account| account.outlook(password.current, source_of(source).tag()))
     }
 
-    /// Returns true if `explain` at this member says that the source is stopped.
+    /// Returns true if `explain` at this member says that the source is blocked.
     pub(super) fn is_said_to_be_stopped(&self, member: usize, source: u8) -> bool {
         self.explain(member, |account| account.stop()).is_some_and(|stop| stop.applies_to(source_of(source)))
     }
@@ -231,7 +232,7 @@ impl ModelSite {
         self.publish(0, &flushed.effects);
     }
 
-    /// Takes a bind from its first step to its last. No other one may be under way.
+    /// Runs a bind from its first step to its last. No other bind may be in progress.
     pub(super) fn bind(&mut self, login: ModelLogin) -> Option<Sent> {
         self.refused.clear();
         self.begin(login);
@@ -243,7 +244,7 @@ impl ModelSite {
         sent
     }
 
-    /// Returns true if the last bind that was refused was told that its source is stopped.
+    /// Returns true if the last rejected bind was rejected because its source is blocked.
     pub(super) fn was_stopped(&self) -> bool {
         self.last_reason() == Some(RefusalReason::Stopped)
     }

@@ -1,4 +1,4 @@
-//! A story in progress: what each action does, and whether a promise is broken.
+//! An action sequence in progress: what each action does, and whether a promise is broken.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -18,13 +18,13 @@ use super::world::{Action, World};
 use crate::decision::step::{Protection, RefusalReason};
 
 const FIRST_GUESS: Password = 1_000;
-/// The addresses of a guesser who has another one for each guess.
+/// The addresses of an attacker who uses a different one for each guess.
 const MANY_SOURCES: Range<u32> = 20..190;
-/// The model's locks never end, and a prevented one then lasts for this time.
+/// Lockouts in the model are permanent, so a prevented lockout lasts for this time.
 const DAY: Duration = Duration::from_secs(86_400);
 const LIMIT: &str = "the limit on guessing";
 
-/// What a client was told.
+/// The response that a client received.
 #[derive(Clone, Copy)]
 enum Heard {
     Stopped,
@@ -40,7 +40,7 @@ pub(super) struct StoryState {
     twin: Option<Twin>,
     pub(super) is_locked_elsewhere: bool,
     was_unlocked: bool,
-    /// By place in the cast.
+    /// How many more times each action may happen, by its index in the list of actions.
     pub(super) left: Vec<u32>,
     guesses: u32,
 }
@@ -163,7 +163,7 @@ impl StoryState {
         (0..times).find_map(|_| self.bind(login, is_judged).err())
     }
 
-    /// A guesser goes round the members and the names.
+    /// An attacker rotates through the members and the names.
     fn next_guess(&mut self, source: Option<u8>) -> ModelLogin {
         self.guesses += 1;
         let another = MANY_SOURCES.start + self.guesses % MANY_SOURCES.len() as u32;
@@ -186,7 +186,7 @@ impl StoryState {
         for _ in 0..too_many {
             let mut guess = self.next_guess(source);
             if manner == Manner::Sprayed {
-                // The name of the owner's login, which a member knows even if it reads no accounts.
+                // The name that the user logs in with, which a member knows even if it reads no accounts.
                 guess.name = 0;
             }
             if !self.is_within_limit(&[guess]) {
@@ -262,7 +262,7 @@ impl StoryState {
     /// The error is the promise that is broken.
     fn bind(&mut self, login: ModelLogin, is_judged: bool) -> Result<Heard, &'static str> {
         let threshold = self.site.directory.threshold;
-        // With a threshold of 2, the first failure leaves nothing, whatever it is.
+        // With a threshold of 2, no attempt is left after the first failure, whichever password caused it.
         let must_leave_attempt = is_judged && threshold > 2 && self.history.must_leave_attempt(login, threshold);
         let must_be_sent = self.history.is_untried(login.password) && !self.site.is_spraying;
         let may_be_new = self.history.may_be_new(login.password);
@@ -272,7 +272,7 @@ impl StoryState {
         self.note_refused();
         match reason {
             Some(RefusalReason::Stopped) if self.without_directory.is_some() => return Err("D"),
-            // These two leave no trace of the password at a member, so they leave none in the history.
+            // These two rejections leave no record of the password at a member, so they are not added to the history.
             Some(RefusalReason::Stopped) => return Ok(Heard::Stopped),
             Some(RefusalReason::Sprayed) => return Ok(Heard::Other),
             Some(_) | None => {}

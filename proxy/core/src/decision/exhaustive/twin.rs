@@ -1,4 +1,5 @@
-//! Promises 2 and 3: the same wrong passwords at a directory without the proxy, which say who may be stopped.
+//! Promises 2 and 3: replays the same incorrect passwords against a directory without the proxy, to determine which
+//! sources may be blocked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +11,7 @@ pub(super) struct Twin {
     extra_guesses: u32,
     members: u32,
     failures: u32,
-    /// The wrong passwords of each source since the account was locked. Empty while it is open.
+    /// The incorrect passwords from each source since the account was locked. Empty while it is not locked.
     since_lock: BTreeMap<u8, BTreeSet<Password>>,
 }
 
@@ -30,25 +31,26 @@ impl Twin {
         }
     }
 
-    /// A login or the end of the window does this. Neither ends a lock.
+    /// Clears the failure count, as a login or the end of the window does. Neither ends a lockout.
     pub(super) fn clear_counter(&mut self) {
         self.failures = 0;
     }
 
-    /// A flush, a change or the end of the lock time does this.
+    /// Ends the lockout, as a flush, a change, or the end of the lockout duration does.
     pub(super) fn unlock(&mut self) {
         self.since_lock.clear();
     }
 
-    /// Returns true if the account would be locked, and enough has been guessed since to stop this source.
+    /// Returns true if the account would be locked, and there have been enough guesses since to block this source.
     pub(super) fn may_stop(&self, source: u8) -> bool {
         let all = self.since_lock.values().map(BTreeSet::len).sum::<usize>() as u32;
-        // The owner's new password may be the third one of her source.
+        // The user's new password may be the third password from the user's source.
         let is_guessing = self.since_lock.get(&source).is_some_and(|passwords| passwords.len() >= 2);
         all > 0 && (all >= self.extra_guesses || (is_guessing && all >= self.extra_guesses / 2))
     }
 
-    /// A source is stopped at half of the number, so whatever it sends after that must not stop the others.
+    /// A source is blocked at half of the guess limit, so whatever it sends after that must not get other sources
+    /// blocked.
     fn most_of_one_source(&self) -> usize {
         ((self.extra_guesses / 2).max(3) + 2 * self.members) as usize
     }

@@ -1,4 +1,4 @@
-//! The walk through all stories of a world.
+//! The search through all action sequences of a scenario.
 
 use std::collections::{HashSet, VecDeque};
 
@@ -8,20 +8,21 @@ use super::world::{Action, World};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Move {
-    /// The action at this place of the cast, at this member.
+    /// The action with this index, at this member.
     Act(usize, usize),
-    /// The next step of the bind at this place.
+    /// The next step of the bind with this index.
     GoOn(usize),
 }
 
 impl World {
-    /// Walks all states, the shortest stories first. Returns their number, or the promise that breaks and how.
+    /// Visits all states, shortest action sequences first. Returns the number of states, or the broken promise and the
+    /// sequence that breaks it.
     pub(super) fn check(&self, needed: &mut Needed) -> Result<usize, String> {
         let mut seen = HashSet::new();
         let mut queue = VecDeque::from([Vec::new()]);
         let (start, mut path) = (self.replay(&[]), Vec::new());
         while let Some(story) = queue.pop_front() {
-            // States are large, so only their stories wait in the queue.
+            // States are large, so the queue holds only the action sequences that lead to them.
             let state = self.follow(&start, &mut path, &story);
             for next in self.moves(state) {
                 let mut after = state.clone();
@@ -40,7 +41,8 @@ impl World {
         Ok(seen.len())
     }
 
-    /// Returns the state after a story. `path` has the states of the story before it, which mostly begins the same way.
+    /// Returns the state after an action sequence. `path` holds the states of the previous sequence, which usually
+    /// shares a prefix with this one.
     fn follow<'s>(
         &self,
         start: &'s StoryState,

@@ -1,4 +1,4 @@
-//! What may happen in a world.
+//! The actions that may happen in a scenario.
 
 use super::directory::{Distortion, Password};
 use super::guesser::Manner;
@@ -6,61 +6,63 @@ use crate::account::Kind;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
-    /// The password that is right at this moment.
+    /// The user sends the currently correct password.
     Owner {
         name: usize,
         source: u8,
     },
-    /// This password, so many times in a row.
+    /// A device sends this password, the given number of times in a row.
     Device {
         password: Password,
         name: usize,
         source: u8,
         times: u32,
     },
-    /// Another password each time.
+    /// An attacker sends a different password each time.
     Guess {
         source: u8,
     },
-    /// One guess more than the limit has left, or as many as it takes to be stopped. `None`: each from another source.
+    /// An attacker sends one guess more than the guess limit has left, or as many as it takes to be blocked. `None`
+    /// means that each guess comes from a different source.
     Attack {
         source: Option<u8>,
         manner: Manner,
     },
     /// The password is set at the directory.
     Change(Password),
-    /// A failure that does not pass the members, unless it would lock.
+    /// A failure that bypasses the members, unless it would lock the account.
     FailureElsewhere,
-    /// Failures that do not pass the members lock the account.
+    /// Failures that bypass the members lock the account.
     LockElsewhere,
-    /// An unlock, or a login that does not pass the members.
+    /// An unlock, or a login that bypasses the members.
     ResetCount,
-    /// The lockout ends. It is for worlds in which only cached passwords follow.
+    /// The lockout ends. Used in scenarios in which only cached passwords follow.
     Unlock,
     Restart,
     Flush,
     Pause,
-    /// Longer than the directory counts a failure.
+    /// A pause that is longer than the observation window.
     LongPause,
-    /// Longer than a prevented lock lasts.
+    /// A pause that is longer than a prevented lockout.
     NextDay,
 }
 
-/// Everything that may happen, in any order.
+/// A scenario: all actions that may happen, in any order.
 #[derive(Clone, Debug)]
 pub(super) struct World {
     pub(super) kind: Kind,
     pub(super) threshold: u32,
     pub(super) distortion: Distortion,
-    /// Without it, the same story is also played at a proxy without `directory`.
+    /// Without soft lockout, the same action sequence is also run against a proxy without `directory`.
     pub(super) has_soft_lockout: bool,
-    /// `None` in a world with too few guesses to reach the default. Nothing is counted there, and nobody may be stopped.
+    /// `None` in a scenario with too few guesses to reach the default limit. No guesses are counted there, and no
+    /// source may be blocked.
     pub(super) extra_guesses: Option<u32>,
     pub(super) members: u64,
-    /// The most binds that are under way at once.
+    /// The maximum number of concurrent binds.
     pub(super) parallel: usize,
-    /// Happens first, one after the other.
+    /// The actions that happen first, in order.
     pub(super) prologue: Vec<Action>,
-    /// Each with the number of times that it may happen.
+    /// Each action with the number of times that it may happen.
     pub(super) actions: Vec<(Action, u32)>,
 }

@@ -1,8 +1,8 @@
 //! Decides what a password that the cache has not answered needs before it can be sent.
 //!
-//! A good password takes a slot and is sent. Any other waits for a lock on its account, has the account read, and is
-//! then [judged](super::after_read). After every wait the account is read again, because other binds may have raised
-//! its counter in the meantime.
+//! A known-good password takes a slot and is sent. Any other password waits for a lock on its account, has the account
+//! read, and is then [judged](super::after_read). After every wait the account is read again, because other binds may
+//! have raised its failure count in the meantime.
 
 use std::time::Duration;
 
@@ -30,11 +30,13 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Returns true if the password is refused as sprayed. That reads no account and uses none of its budget.
+    /// Returns true if the password is rejected as sprayed. Such a rejection reads no account and uses none of its
+    /// budget.
     ///
-    /// It holds only where no login is known. If Alice's good password passed and the sprayed ones did not, an attacker
-    /// could spray each guess at ten invented names, and then check it at her account without being counted. After a
-    /// flush it passes too, so that the help desk can let in somebody whom the proxy has not seen yet.
+    /// This applies only to accounts without a known login. If a known-good password were forwarded while sprayed ones
+    /// were not, an attacker could spray each guess at ten invented names, and then check it against the real account
+    /// without being counted. After a flush, a sprayed password is forwarded too, so that the help desk can let in a
+    /// user whom the proxy has not seen yet.
     pub(super) fn is_sprayed(&self) -> bool {
         let Some(sprays) = self.driver.sprays().filter(|sprays| sprays.may_refuse()) else { return false };
         let Flow { credential, protection, .. } = &*self.flow;
@@ -48,12 +50,12 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Continues after the wait for a lock, which may have failed.
     ///
-    /// Without the lock on the budget, a password that is not good is not sent: together with the bind that holds the
-    /// lock, it could lock the account. A good one goes on and is reported as unprotected, or a flood of guesses could
-    /// keep Alice out just by occupying the lock.
+    /// Without the lock on the budget, a password that is not known-good is not sent: together with the bind that holds
+    /// the lock, it could lock the account. A known-good password proceeds and is reported as unprotected; otherwise, a
+    /// flood of guesses could keep the user out just by occupying the lock.
     pub(super) fn on_locked(&mut self, result: Result<(), FlowError>) -> Step<D::Ticket> {
         if let (Some(AccountLock::Budget(_)), Err(error)) = (self.flow.admission.lock, result) {
-            // Without soft lockout, the lock only keeps old passwords apart during a lockout.
+            // Without soft lockout, the lock only serializes old passwords during a lockout.
             let needs_lock = self.has_soft_lockout() || !self.flow.admission.is_locked_out;
             if needs_lock && !self.flow.admission.judgment.is_good() {
                 return self.fail_after_wait(error);
@@ -90,8 +92,8 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Continues after the wait for a slot.
     pub(super) fn on_slot_taken(&mut self, result: SlotResult, rate: LoginRate) -> Step<D::Ticket> {
-        // If the password was changed, the login that had the slot before has just failed. Those behind it take its
-        // answer, or each of them would add a failure.
+        // If the password was changed, the login that held the slot before has just failed. The logins behind it reuse
+        // its answer, or each of them would add a failure.
         if result != SlotResult::Alone
             && let Some(refusal) = self.refuse_if_failed_meanwhile()
         {
@@ -141,8 +143,8 @@ impl<D: Driver> FlowContext<'_, D> {
                 None if is_last_good => return self.send_good(RecordKey::Name(name)),
                 None => match self.accounts.id(&name) {
                     Some(account) => RecordKey::Account(account),
-                    // A read has just shown no account. If each guess of a burst now read for itself, the good password
-                    // would overtake them all. The wait for the lock admits only a few.
+                    // A read has just found no account. If each guess of a burst now did its own read, the known-good
+                    // password would overtake them all. Waiting for the lock admits only a few at a time.
                     None if self.may_be_overtaken() => RecordKey::Name(name),
                     None => return self.read_before(),
                 },
@@ -160,9 +162,9 @@ impl<D: Driver> FlowContext<'_, D> {
         self.flow.admission.judgment.update(Basis::Record(&evidence));
         let is_good = self.flow.admission.judgment.is_good();
         let is_good_under_this_name = is_good && is_last_good;
-        // A mail server logs Alice in by her DN, and a VPN as `alice@corp.example`. After a change, her former password
-        // could fail under both names at the same moment. So even a good password takes the lock if the account has
-        // logins under other names, unless it is logging in all the time and would queue behind itself.
+        // A mail server may log a user in by DN, and a VPN as `alice@corp.example`. After a change, the former password
+        // could fail under both names at the same moment. So even a known-good password takes the lock if the account
+        // has logins under other names, unless it logs in constantly and would queue behind itself.
         let may_race = self.has_logins_under_other_names(&record)
             && !self.cache.shards().has_just_succeeded_again(&self.flow.credential, self.now);
         if let Some(lock) =
@@ -186,16 +188,16 @@ impl<D: Driver> FlowContext<'_, D> {
         record.logins().any(|name| !self.flow.credential.name_keys().has(name))
     }
 
-    /// Returns true if the record gives no reason to check the name's last good password: nothing has failed or changed
-    /// since the last login, and no other name logs in to the account.
+    /// Returns true if the record gives no reason to check the name's last known-good password: nothing has failed or
+    /// changed since the last login, and no other name logs in to the account.
     fn allows_routine_login(&self, record: &Record) -> bool {
         record.has_no_attempts_since_success()
             && record.changed_since_login().is_none()
             && !self.has_logins_under_other_names(record)
     }
 
-    /// Sends a good password without a read. It only takes a slot, so that the account stays open if a change makes all
-    /// logins in flight fail.
+    /// Sends a known-good password without a read. It only takes a slot, so that the account is not locked if a change
+    /// makes all logins in flight fail.
     fn send_good(&mut self, record_key: RecordKey) -> Step<D::Ticket> {
         self.flow.admission.judgment.update(Basis::LastLogin);
         if self.flow.admission.slots.is_none()

@@ -48,7 +48,8 @@ impl<D: Driver> FlowContext<'_, D> {
         if is_retry && let Some(step) = self.wait_for_budget(record_key) {
             return step;
         }
-        // Without soft lockout, the other members send this password under its own lock, not under that on the budget.
+        // Without soft lockout, the other members send this password under its own lock, not under the lock on the
+        // budget.
         if was_locked_out && !is_retry && !self.has_soft_lockout() {
             self.flow.admission.lock = None;
         }
@@ -121,14 +122,14 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Sends a good password, which does not count against the account's budget.
+    /// Sends a known-good password, which does not count against the account's budget.
     fn send_login(&mut self, record: &Record, read: Read) -> Step<D::Ticket> {
         let may_lock = self.flow.admission.concurrency != Concurrency::Uncontrolled
             && self.could_lock_if_changed(record, &read, 0);
         self.send(self.forwarded(Some(read)), may_lock.then_some(UnprotectedAttempt::LastAttempt))
     }
 
-    /// Returns the reason why soft lockout cannot protect the account from a password that is not good.
+    /// Returns the reason why soft lockout cannot protect the account from a password that is not known-good.
     fn unprotected_attempt(&self, record: &Record, read: &Read) -> Option<UnprotectedAttempt> {
         let has_given_up = self.limit(record, read.state()).is_some_and(|limit| limit.leaves_it_to_directory());
         UnprotectedAttempt::of_read(read).or(has_given_up.then_some(UnprotectedAttempt::TooManyGuesses))

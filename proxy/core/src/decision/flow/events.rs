@@ -1,4 +1,4 @@
-//! Enters what reads and answers have shown into the record of the account.
+//! Updates the record of an account with the results of reads and the directory's answers.
 
 use std::sync::Arc;
 
@@ -35,9 +35,9 @@ struct TargetRecord {
 impl<D: Driver> FlowContext<'_, D> {
     /// Marks the forwarded failures that this server's counter has come to include.
     ///
-    /// An OpenLDAP consumer shows a failure only when it has come back from the provider, so the proxy counts it by
-    /// itself until then. Without the mark, it would take the help desk's unlock for such a delay, and go on holding
-    /// Alice's password back for minutes.
+    /// An OpenLDAP consumer shows a failure only after the provider has replicated it back, so the proxy counts the
+    /// failure itself until then. Without the mark, the proxy would mistake the help desk's unlock for such a delay,
+    /// and keep throttling the user's password for minutes.
     pub(super) fn note_shown_failures(&mut self, record_key: RecordKey, read: &Read) {
         let Some(counter) = read.state().and_then(|state| state.failures) else { return };
         let is_shown =
@@ -51,8 +51,9 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Records a change of the password, if the read shows another version than the record.
     ///
-    /// Routine logins read nothing, so the other members would go on sending the former password as a good one, beside
-    /// any guesses. Once they have this event, it needs the lock on the account like any other.
+    /// Routine logins read nothing, so the other members would keep sending the former password as known-good,
+    /// concurrently with any guesses. Once they have this event, the former password needs the lock on the account like
+    /// any other.
     pub(super) fn note_change(&mut self, record_key: RecordKey, read: &Read) {
         let Some(version) = read.state().map(|state| state.password_version) else { return };
         let known =
@@ -68,8 +69,8 @@ impl<D: Driver> FlowContext<'_, D> {
     /// Writes the directory's answer into the record. `effects` has what the cache has learned for the name, and gets
     /// what is learned for the account.
     pub(super) fn record_answer(&self, answered: &Answered<'_>, class: VerdictClass, effects: &mut Vec<StoreEffect>) {
-        // A busy service's password is changed, and the logins that are in flight lock its account. None of them is
-        // recorded as a failure, and `explain` would send the help desk to look for failures that came another way.
+        // If a busy service's password is changed, the logins in flight can lock its account. None of them would be
+        // recorded as a failure, and `explain` would send the help desk to look for failures that bypassed the proxy.
         if let Some(refused) = answered.refused
             && !class.is_wrong()
             && refused.may_have_locked()
@@ -85,9 +86,9 @@ impl<D: Driver> FlowContext<'_, D> {
             self.failure_events(answered, &target, effects)
         };
         let TargetRecord { record_key, record, password } = target;
-        // Alice has tried her new password too early under one name, and now it succeeds under another. The first name
-        // must stop refusing it. Its entries are hashed together with that name, so we cannot pick this password out,
-        // and end all of them.
+        // The user tried a new password too early under one name, and now it succeeds under another. The first name
+        // must stop rejecting it. That name's entries are hashed together with the name, so this password cannot be
+        // singled out, and all of them are cleared.
         if class.is_right() && record.failure(password).is_some() {
             let others = record.names().filter(|name| !credential.name_keys().has(*name));
             effects.extend(others.map(|name| cache.end_failures(&name, sent.at)));
@@ -147,7 +148,7 @@ impl<D: Driver> FlowContext<'_, D> {
         if self.flow.admission.judgment.is_good() && failed.is_some() {
             // A service has two logins in flight when its password is changed. This one reached the directory just
             // before the change, but the other one's failure was answered first. Recording the success now would make
-            // the former password good again, and it would be sent and fail once more.
+            // the former password known-good again, and it would be sent and fail once more.
             return Vec::new();
         }
         // Date the success by when it was sent, not by when it was answered. A guess that was answered in between may
@@ -202,7 +203,7 @@ impl<D: Driver> FlowContext<'_, D> {
             earlier.filter(|(at, it)| (*at >= sent.at || has_skipped_cache) && it.presented.version == version);
         if let Some((_, identical)) = identical.filter(|(_, identical)| identical.validity != Validity::ThisNameOnly) {
             // An identical bind was in flight too, and has failed first. The cache learns nothing from the second
-            // failure, so keep the validity and the TTL of the first, and only raise the count.
+            // failure, so keep the validity and the TTL of the first, and only raise the failure count.
             failed = FailedAttempt { spent: failed.spent.max(identical.spent), shown_by: failed.shown_by, ..identical };
         } else if let Some((ttl, level, tied_to)) = learned {
             let validity = validity(state, tied_to, was_counted, is_former);
@@ -210,8 +211,8 @@ impl<D: Driver> FlowContext<'_, D> {
             failed = FailedAttempt { validity, until: self.now.after(ttl), level, ..failed };
         } else if is_former {
             // The cache has not stored this failure, as happens if a login with the same password succeeded while this
-            // one was in flight. But the read shows a change, so the password is wrong now. Without this, it would be
-            // sent again and cost another failure.
+            // one was in flight. But the read shows a change, so the password is incorrect now. Without this, it would
+            // be sent again and cost another failure.
             failed.validity = Validity::Settling;
         }
         if is_for_expiry {
@@ -232,10 +233,10 @@ impl<D: Driver> FlowContext<'_, D> {
 
 /// Returns the account's failure count including this failure, or 0 if the directory is known not to have counted it.
 ///
-/// Active Directory does not count a recent former password, so the phone's old one must not use up Alice's budget
-/// there. OpenDJ counts nothing for an account that its policy exempts, so five guesses within a second must not look
-/// like a lock that was prevented. And if a change has cleared the counter between the two reads, the earlier failures
-/// are gone, and this one is at most the first.
+/// Active Directory does not count a recent former password, so a phone's old password must not use up the user's
+/// budget there. OpenDJ counts nothing for an account that its policy exempts, so five guesses within a second must not
+/// look like a prevented lockout. And if a change has cleared the count between the two reads, the earlier failures are
+/// gone, and this one is at most the first.
 fn failure_count_after(sent: &Forwarded, refused: Option<Refused<'_>>) -> u32 {
     let was_cleared = |it: Refused<'_>| it.has_changed_meanwhile() && !it.after.directory.keeps_failures_after_change();
     let own_count = sent.spent.filter(|_| !refused.is_some_and(was_cleared)).unwrap_or(0).saturating_add(1);
@@ -243,7 +244,7 @@ fn failure_count_after(sent: &Forwarded, refused: Option<Refused<'_>>) -> u32 {
     if refused.after.directory.counts_before_answering() && !refused.was_counted() { 0 } else { own_count.max(counter) }
 }
 
-/// Returns for how long a failure holds under the account's other names. `tied_to` is the password version that the
+/// Returns how long a failure stays valid under the account's other names. `tied_to` is the password version that the
 /// cache has stored with it for its own name.
 fn validity(
     state: Option<&AccountState>,
@@ -252,9 +253,9 @@ fn validity(
     is_former: bool,
 ) -> Validity {
     let Some(state) = state else { return Validity::ForTtl };
-    // Active Directory refuses the right password like a wrong one if it does not accept the name, as with a foreign
-    // domain, but does not count that. If this failure held under all names, one misconfigured client would keep Alice
-    // out everywhere.
+    // Active Directory rejects the correct password like an incorrect one if it does not accept the name, as with a
+    // foreign domain, but does not count that failure. If this failure applied to all names, one misconfigured client
+    // would keep the user out everywhere.
     if state.directory.refuses_names_like_passwords() && !was_counted && !is_former {
         return Validity::ThisNameOnly;
     }
@@ -266,9 +267,9 @@ fn validity(
 
 /// Detects a change that no attribute shows, as with a password behind `{SASL}`.
 ///
-/// Alice's good password has failed, although her entry shows the same version as when it succeeded. Without this
-/// event, a new password that she has tried too early would stay wrong for a day. If another password has succeeded
-/// since, the change is dated at that success, so that the other password stays good.
+/// A known-good password has failed, although the entry shows the same version as when it succeeded. Without this
+/// event, a new password that the user tried too early would stay known-bad for a day. If another password has
+/// succeeded since, the change is dated at that success, so that the other password stays known-good.
 fn unseen_change(
     target: &TargetRecord,
     state: &AccountState,

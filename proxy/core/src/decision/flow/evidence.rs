@@ -15,7 +15,8 @@ use crate::store::record::{Record, RecordKey};
 use crate::time::Tick;
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Returns the evidence that the store has without a read. It is only enough to tell whether the password is good.
+    /// Returns the evidence that the store has without a read. It is only enough to tell whether the password is
+    /// known-good.
     pub(super) fn evidence_before_read<'r>(&self, record: &'r Record, password: PasswordTags) -> Evidence<'r> {
         let name = NameMemory { is_latest_login: self.is_latest_login(record), ..NameMemory::default() };
         let (ttl, now) = (self.cache.ttl(), self.now);
@@ -69,9 +70,11 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     /// Returns true if the name has no account and `unresolvedNames: Refuse` is set. Otherwise each such name has a
-    /// budget of its own, and if the directory understands several of them as Alice, their failures add up there.
+    /// budget of its own, and if the directory resolves several of them to the same account, their failures add up
+    /// there.
     ///
-    /// A name that has logged in keeps its budget. Its good password passes, so a guesser would learn from each refusal.
+    /// A name that has logged in keeps its budget. Its known-good password is forwarded, so each rejection would tell
+    /// an attacker that the guess was incorrect.
     fn refuses_name(&self, record_key: RecordKey, read: &Read) -> bool {
         let refuses = |it: &bindproxy_config::SoftLockout| it.unresolved_names == UnresolvedNames::Refuse;
         matches!(read.found, Found::Nobody)
@@ -79,13 +82,13 @@ impl<D: Driver> FlowContext<'_, D> {
             && !self.knows_login(Some(record_key))
     }
 
-    /// Returns `None` if guessing is not limited.
+    /// Returns the guess limit for the account, or `None` if guessing is not limited.
     pub(super) fn limit<'r>(&self, record: &'r Record, state: Option<&'r AccountState>) -> Option<GuessLimit<'r>> {
         let extra = self.flow.protection.guess_limit()?;
         Some(GuessLimit { record, extra, state, flushed_at: record.failures_forgotten_at(), now: self.now })
     }
 
-    /// Returns true if a password is known to have been right for the name, or in this record of its account.
+    /// Returns true if a password is known to have been correct for the name, or in this record of its account.
     pub(super) fn knows_login(&self, record_key: Option<RecordKey>) -> bool {
         self.flow.credential.name_keys().all().any(|name| self.cache.shards().has_logged_in(&name))
             || record_key.is_some_and(|record_key| self.cache.record(record_key).last_success().is_some())
@@ -97,10 +100,11 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Returns true if the account's latest login was under this name and with this password.
     ///
-    /// It is not enough that it is the name's last good password. Alice may have changed it twice since, and logged in
-    /// only under another name. The record has dropped the first password by then, and it would pass as good.
+    /// Being the name's last known-good password is not enough. The user may have changed the password twice since, and
+    /// logged in only under another name. The record has dropped the first password by then, and it would be treated as
+    /// known-good.
     fn is_latest_login(&self, record: &Record) -> bool {
-        // The record has a success one tick after it was sent.
+        // The record dates a success one tick after it was sent.
         let time_since = |at: Tick| self.now.max(at).next().next().since(at);
         let is_own = |at| self.cache.shards().has_succeeded_within(&self.flow.credential, time_since(at), self.now);
         self.flow.admission.is_last_good && record.last_success().is_none_or(is_own)

@@ -1,11 +1,12 @@
-//! The read that finds the account of a name whose password is known as good already.
+//! The read that finds the account of a name that already has a known-good password.
 //!
-//! Alice's logins came before `directory` was set, or fell into an outage of the reader account, or an access rule hid
-//! her entry. Nobody can be stopped until her account is known, and a burst of guesses would go to the directory and lock
-//! her out. So one bind reads, and the others wait behind it.
+//! This happens if the user's logins came before `directory` was set, or during an outage of the service account, or
+//! while an access rule hid the entry. No source can be blocked until the account is known, and a burst of guesses
+//! would reach the directory and lock the account. So one bind reads the account, and the others wait behind it.
 //!
-//! That read is short, because Alice must not wait long for it, and equally short for every password. If only hers gave
-//! up early, it would overtake 300 guesses that were sent before it, and a stranger would have checked them all.
+//! That read has a short timeout, because the user must not wait long, and the timeout is the same for every password.
+//! If only the known-good password gave up early, it would overtake 300 guesses that were sent before it, and an
+//! attacker would have checked them all.
 
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use crate::store::guess_queue::Awaited;
 use crate::store::record::RecordKey;
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Screens a bind whose account was not known when it began. Returns `None` if its password may be looked at.
+    /// Screens a bind whose account was not known when it began. Returns `None` if its password may be evaluated.
     pub(super) fn screen_before_read(&mut self) -> Option<Step<D::Ticket>> {
         if self.flow.admission.screened.is_some() || self.flow.admission.record_key.is_some() {
             return None;
@@ -36,7 +37,7 @@ impl<D: Driver> FlowContext<'_, D> {
         Some(Step::AwaitIdentical(ticket))
     }
 
-    /// Returns true if guessing is limited, and the name may have a good password that is sent without a read.
+    /// Returns true if guessing is limited, and the name may have a known-good password that is sent without a read.
     pub(super) fn may_be_overtaken(&self) -> bool {
         self.flow.protection.guess_limit().is_some()
             && self.knows_login(Some(RecordKey::Name(self.flow.credential.name)))
@@ -62,8 +63,8 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Continues a bind that has no read of its account, and lets the next one follow.
     ///
-    /// If the bind before it has reached no server, this one reads by itself, and keeps nobody waiting. Otherwise, in
-    /// an outage, twenty logins of a service would wait for their connections one after the other.
+    /// If the previous bind reached no server, this bind does its own read, and keeps no other bind waiting. Otherwise,
+    /// during an outage, twenty logins of a service would wait for their connections one after the other.
     pub(super) fn after_first_read(&mut self) -> Step<D::Ticket> {
         if let Some((account, _)) = account_of(self.driver, &self.flow.credential) {
             return self.screen_and_go_on(account, AccountRead::NotYet);

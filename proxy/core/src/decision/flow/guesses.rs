@@ -1,4 +1,4 @@
-//! Enters into the record of an account what the limit on guessing needs to know.
+//! Updates the record of an account with the events that the guess limit needs.
 
 use std::time::Duration;
 
@@ -20,15 +20,16 @@ impl<D: Driver> FlowContext<'_, D> {
     pub(super) fn note_read_for_limit(&mut self, record_key: RecordKey, read: &Read, bind: BindAfterRead) {
         let record = self.cache.record(record_key);
         let failures = read.policy().map(|policy| self.count(policy, &record, read));
-        // A guess that gets an error is not forwarded, so it leaves the counter at 0. If that passed for a reset, each
-        // such guess would wipe out those before it, and a guesser who only gets errors would have no limit.
+        // A guess that gets an error is not forwarded, so it leaves the failure count at 0. If that were mistaken for a
+        // reset, each such guess would erase the earlier ones, and an attacker who only gets errors would have no
+        // limit.
         let was_emptied = failures.map(|failures| failures.spent() == 0 && bind == BindAfterRead::IsJudged);
         let event = self.limit(&record, read.state()).and_then(|it| it.event_of_read(was_emptied));
         drop(record);
         self.add_events(record_key, event);
     }
 
-    /// Returns the events that count this password, unless it is no guess or has been counted.
+    /// Returns the events that count this password, unless it is not a guess or has already been counted.
     pub(super) fn events_of_guess(&self, record: &Record, password: PasswordTags, read: &Read) -> Vec<AccountEvent> {
         let Some((limit, policy)) = self.limit(record, read.state()).zip(read.policy()) else {
             return Vec::new();
@@ -41,10 +42,10 @@ impl<D: Driver> FlowContext<'_, D> {
         limit.events_of_guess(guess, &self.count(policy, record, read))
     }
 
-    /// Ends the flow with an error after a wait that the good password would have got past.
+    /// Ends the flow with an error after a wait that a known-good password would have skipped.
     ///
-    /// That error tells a guesser as much as "wrong password", and he could cause it himself by keeping the lock on the
-    /// account busy. So the account is read, and the guess is counted.
+    /// That error tells an attacker as much as "wrong password", and the attacker could cause it by keeping the lock on
+    /// the account busy. So the account is read, and the guess is counted.
     pub(super) fn fail_after_wait(&mut self, error: FlowError) -> Step<D::Ticket> {
         if self.flow.place.is_none() {
             return self.fail(error);

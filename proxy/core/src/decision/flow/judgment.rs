@@ -1,8 +1,8 @@
-//! Tracks whether a bind's password is known to be good.
+//! Tracks whether a bind's password is known-good.
 
 use crate::decision::judge::{Evidence, PasswordClass};
 
-/// The latest judgment of a password. A good one is sent even if its lock or its read fails.
+/// The latest judgment of a password. A known-good password is sent even if its lock or its read fails.
 #[derive(Clone, Copy, Default)]
 #[cfg_attr(test, derive(Hash))]
 pub(super) struct Judgment {
@@ -27,8 +27,8 @@ impl Judgment {
             Basis::LastLogin | Basis::Read(PasswordClass::Good) => true,
             Basis::Record(evidence) => evidence.is_good(),
             Basis::Read(PasswordClass::ProbablyGood | PasswordClass::Stale | PasswordClass::New) => false,
-            // Only shadow mode sends this bind. If a password that was good before the read succeeds there, it may have
-            // raced with a password change, and must not be recorded as good again.
+            // Only shadow mode sends this bind. If a password that was known-good before the read succeeds there, it
+            // may have raced with a password change, and must not be recorded as known-good again.
             Basis::Read(PasswordClass::Wrong) => self.is_good,
         };
     }

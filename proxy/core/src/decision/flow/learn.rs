@@ -1,4 +1,4 @@
-//! What the directory's answer says about the password, and for how long the name remembers it.
+//! Determines what the directory's answer implies about the password, and how long the result is cached for the name.
 
 use std::time::Duration;
 
@@ -20,11 +20,12 @@ use crate::store::{Outcome, PolicyError, Verdict, VerdictClass};
 const MAX_READS_AFTER: u32 = 3;
 
 impl Forwarded {
-    /// Returns the pause before the account is read once more, after so many `reads`, or `None` if that is not needed.
+    /// Returns the pause before the account is read again, given the number of `reads` so far, or `None` if no further
+    /// read is needed.
     ///
     /// 389 DS and FreeIPA count a failure just after they have answered, so the first read may lack it. Until a read
     /// has shown it, the proxy cannot tell a late count from a counter that was reset. Right after an unlock, it could
-    /// then still count the failure and hold Alice's password back.
+    /// then still count the failure and throttle the user's password.
     pub(super) fn pause_for_count(&self, after: Option<&Read>, reads: u32) -> Option<Duration> {
         let (before, after) = (self.state()?, after?.state()?);
         let is_missing = after.failures.is_some() && after.failures == before.failures && after.lock == Lock::Open;
@@ -36,7 +37,7 @@ impl Forwarded {
         self.before.as_ref().is_some_and(|before| matches!(before.found, Found::Nobody))
     }
 
-    /// Returns true if the account was open before the bind, and is locked now.
+    /// Returns true if the account was not locked before the bind, and is locked now.
     fn has_locked(&self, after: Option<&Read>) -> bool {
         let is_locked = |state: Option<&AccountState>| state.map(|state| state.lock.is_in_force());
         is_locked(self.state()) == Some(false) && is_locked(after.and_then(Read::state)) == Some(true)
@@ -55,9 +56,10 @@ fn is_idle_lock(outcome: &Outcome, after: Option<&Read>) -> bool {
 impl<D: Driver> FlowContext<'_, D> {
     /// Returns true if the account must be read again, on the connection that has brought this answer.
     ///
-    /// Only that read shows whether the directory has counted a refusal, and whether the account was changed or locked
-    /// meanwhile. If the read before was skipped or too slow, it is worth it only for a good password, whose failure is
-    /// the first sign of a change. A name without an account is read again too, or its faster rejection would reveal that.
+    /// Only that read shows whether the directory has counted a rejection, and whether the account was changed or
+    /// locked in the meantime. If the earlier read was skipped or too slow, another read is worthwhile only for a
+    /// known-good password, whose failure is the first sign of a change. A name without an account is read again too,
+    /// or its faster rejection would reveal that it has no account.
     pub(super) fn needs_read(&self, sent: &Forwarded, verdict: &Verdict) -> bool {
         let is_readable = match sent.before.as_ref().map(|before| &before.found) {
             Some(Found::Account(_) | Found::Nobody) => true,
@@ -149,7 +151,7 @@ impl<D: Driver> FlowContext<'_, D> {
         Some(Refused { before, after, elapsed: self.now.since(sent.at), was_right, is_change_settled })
     }
 
-    /// Returns for how long the name remembers the password, if it was wrong.
+    /// Returns how long an incorrect password is cached for the name.
     fn retention(&self, answered: &Answered<'_>) -> Retention {
         // Shadow mode also forwards the repetitions that `Enforce` would have answered from the cache. If their
         // failures were stored, they could raise the TTL beyond what `Enforce` would have reached.
@@ -175,7 +177,8 @@ impl<D: Driver> FlowContext<'_, D> {
         match class {
             VerdictClass::Success | VerdictClass::PasswordWasRight => Some(SprayEvidence::Right),
             VerdictClass::NotAboutPassword => None,
-            // Ten new employees may all type the right first password, which has expired.
+            // A rejection for expiry is not evidence of spraying: ten new employees may all type the correct initial
+            // password, which has expired.
             _ if answered.is_for_expiry => None,
             VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort => {
                 self.evidence_of_guess(answered.sent.state().is_some_and(|state| state.lock.is_in_force()))

@@ -20,7 +20,8 @@ use crate::store::guess_queue::Awaited;
 use crate::store::record::{Record, RecordKey};
 use crate::time::Tick;
 
-/// Without account state tracking, a name with so many failures since its last login may be locked. OpenLDAP does not show it.
+/// Without account state tracking, a name with this many failures since its last login may be locked. OpenLDAP's
+/// responses do not reveal a lockout.
 const FAILURES_OF_POSSIBLE_LOCKOUT: usize = 5;
 
 /// Returns true if the last read of the name's account has shown a lockout that applies to this bind.
@@ -46,7 +47,7 @@ impl Flow {
 }
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Returns true if the account cannot be read, and has so many failures that it may be locked.
+    /// Returns true if the account cannot be read, and has enough failures that it may be locked.
     pub(super) fn may_be_locked(&self) -> bool {
         !self.flow.protection.reads_accounts()
             && self.cache.shards().failure_count(&self.flow.credential) >= FAILURES_OF_POSSIBLE_LOCKOUT
@@ -87,14 +88,15 @@ impl<D: Driver> FlowContext<'_, D> {
         if let Some(step) = self.wait_at_lockout(record_key) {
             return step;
         }
-        // The hits tell a device from a guess, in `explain` and after the lockout.
+        // Count the cache hit: hits distinguish a device from a guess, in `explain` and after the lockout.
         self.cache.confirm(&self.flow.credential, false, self.now);
         let spent = self.guard(record_key, record, &read).spent();
         self.send(Forwarded { spent, ..self.forwarded(Some(read)) }, None)
     }
 
     /// Without soft lockout, binds beyond a short queue skip the lock, because they would time out and lose their
-    /// connections. So many different passwords come from an attacker, who could lock the account again anyway.
+    /// connections. That many different passwords can only come from an attacker, who could lock the account again
+    /// anyway.
     fn wait_at_lockout(&mut self, record_key: RecordKey) -> Option<Step<D::Ticket>> {
         if !self.has_soft_lockout() && self.flow.place.is_none() {
             let queue = self.cache.guess_queues.lock(record_key, Awaited::Lock);

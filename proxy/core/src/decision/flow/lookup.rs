@@ -1,5 +1,5 @@
-//! The first steps of a bind, which go by its name alone: the negative cache, single-flight, and the lease from the
-//! member that owns the name.
+//! The first steps of a bind, which depend only on its name: the negative cache, single-flight, and the lease from the
+//! member that coordinates the name.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::time::Tick;
 /// What the negative cache says about a bind.
 enum LookedUp<Ticket> {
     Remembered(Arc<Verdict>),
-    /// The bind has the lease. In shadow mode, it comes with whether `Enforce` would have answered from the cache.
+    /// The bind has the lease. In shadow mode, this also records whether `Enforce` would have answered from the cache.
     Leads {
         lease: Lease,
         shadow: Shadow,
@@ -30,7 +30,7 @@ enum LookedUp<Ticket> {
 }
 
 impl Flow {
-    /// Looks the bind up. A remembered failure and a stopped source are answered without an allocation.
+    /// Looks the bind up. A cached failure and a blocked source are answered without an allocation.
     pub fn begin<D: Driver>(
         driver: &D,
         credential: &Credential,
@@ -116,7 +116,7 @@ fn look_up<D: Driver>(
         }
         has_failed_before = true;
         let within = protection.reread_after?;
-        // `hits` includes neither the failure itself nor this try, so the password has come `hits + 2` times.
+        // `hits` includes neither the failure itself nor this attempt, so the password has been sent `hits + 2` times.
         reached_threshold = last.and_then(|it| it.threshold.failures()).filter(|it| *it == hits.saturating_add(2));
         let Some(version) = password_version else {
             // A slow read has left no version to compare, so only the time of a change shows a later reset.
@@ -144,7 +144,7 @@ fn look_up<D: Driver>(
 }
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Looks up a bind that the limit on guessing has kept waiting. The hashing key may have been rotated meanwhile.
+    /// Looks up a bind that the guess limit has kept waiting. The hashing key may have been rotated meanwhile.
     pub(super) fn look_up_again(&mut self) -> Step<D::Ticket> {
         let request = self.driver.request();
         self.flow.credential = self.cache.hasher().credential(request.version, request.name, request.secret);
@@ -194,9 +194,9 @@ impl<D: Driver> FlowContext<'_, D> {
         self.ask_owner().unwrap_or_else(|| self.admit())
     }
 
-    /// Returns the step that asks for a lease, if another member owns the name. A password that is logging in all the
-    /// time skips that, or each login of a busy service would wait for the one before. So does every password during a
-    /// lockout, or that member would answer from its cache.
+    /// Returns the step that requests a lease, if another member coordinates the name. A password that logs in
+    /// constantly skips this step, or each login of a busy service would wait for the previous one. During a lockout,
+    /// every password skips it, or the coordinator would answer from its cache.
     fn ask_owner(&mut self) -> Option<Step<D::Ticket>> {
         let credential = &self.flow.credential;
         if !self.driver.is_owned_by_peer(credential)
@@ -225,7 +225,7 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Continues after a read that was to show whether a cached failure still holds.
+    /// Continues after a read that checked whether a cached failure is still valid.
     pub(super) fn on_rechecked(&mut self, remembered: CachedFailure, read: Option<&Read>) -> Step<D::Ticket> {
         let current = read.and_then(|read| self.note_recheck(read));
         if self.flow.admission.is_locked_out {
@@ -234,7 +234,7 @@ impl<D: Driver> FlowContext<'_, D> {
         self.refuse_if_still_wrong(remembered, read, current).unwrap_or_else(|| self.retry())
     }
 
-    /// Continues after a read that was to show whether the password was reset after a failure without a version.
+    /// Continues after a read that checked whether the password was reset after a failure without a version.
     pub(super) fn on_looked_for_reset(
         &mut self,
         verdict: Arc<Verdict>,
@@ -294,7 +294,7 @@ impl<D: Driver> FlowContext<'_, D> {
         self.carry_out(if is_reset { RetryDecision::NewChance } else { RetryDecision::Refuse }, verdict, read)
     }
 
-    /// Returns `None` if the password is tried again.
+    /// Applies the retry decision. Returns `None` if the password is tried again.
     fn carry_out(
         &mut self,
         decision: RetryDecision,
@@ -311,8 +311,8 @@ impl<D: Driver> FlowContext<'_, D> {
             return Some(self.refuse(verdict, RefusalReason::StillWrong));
         }
         if decision == RetryDecision::NewChance {
-            // End the failure at all members. Otherwise the member that owns the name would answer from its own copy,
-            // and Alice's new password would not reach the directory.
+            // Clear the failure on all members. Otherwise, the coordinator of the name would answer from its own copy,
+            // and the user's new password would not reach the directory.
             self.out.effects.extend(cache.account_changed(credential, now));
         }
         None
@@ -337,8 +337,9 @@ impl<D: Driver> FlowContext<'_, D> {
             return refusal;
         }
         let mut ticket = None;
-        // Only once. Two members that hash with different keys may each own the name in the other's view. Their binds
-        // would each find the lease that their member has granted to the other, and give way to it for ever.
+        // Wait under the other key only once. Two members that hash with different keys may each consider the other the
+        // coordinator of the name. Their binds would each find the lease that their member has granted to the other,
+        // and yield to it forever.
         if let Some(lease) = &self.flow.lease
             && !self.flow.has_waited_under_other_key
         {
@@ -354,8 +355,8 @@ impl<D: Driver> FlowContext<'_, D> {
 
 /// Returns the last read of the name, as it applies to this password.
 ///
-/// That read may have held a stale password back. If the password has succeeded under another name since, it is good,
-/// and this name must not go on refusing it until the next read.
+/// That read may have throttled a stale password. If the password has succeeded under another name since, it is
+/// known-good, and this name must not keep rejecting it until the next read.
 fn last_read<D: Driver>(driver: &D, credential: &Credential) -> Option<LastRead> {
     let (cache, mut last) = (driver.cache(), driver.accounts().last_read(&credential.name)?);
     if last.holds_stale_back

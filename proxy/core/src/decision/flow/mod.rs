@@ -1,7 +1,7 @@
 //! Takes a bind from its first lookup to what is learned from the directory's answer.
 //!
 //! A flow is a state machine: it gets the result of one [`Step`] and returns the next. Clients' binds, the logins of
-//! the reader account, the locks on accounts, the simulations and the exhaustive check all take this path:
+//! the service account, the locks on accounts, the simulations and the exhaustive check all take this path:
 //!
 //! ```text
 //! screen ── the source is stopped ────────────────────────────────► refuse
@@ -13,8 +13,8 @@
 //! ask the owner ──► admit (lock, slot, read) ──► send ──► read ──► learn ► pass the answer
 //! ```
 //!
-//! A *routine login* is the common case: the name's last good password, with no failure or change since. It needs no
-//! read and no lock, and writes nothing to the record of its account.
+//! A *routine login* is the common case: the name's last known-good password, with no failure or change since. It needs
+//! no read and no lock, and writes nothing to the record of its account.
 
 mod admit;
 mod after_read;
@@ -65,14 +65,14 @@ pub struct Flow {
     /// See [`FlowContext::may_be_locked`]. It is set when the directory rejects the bind.
     may_be_locked: bool,
     shadow: Shadow,
-    /// Identical binds wait for as long as the flow holds it.
+    /// Identical binds wait for as long as the flow holds this lease.
     lease: Option<Lease>,
-    /// Held while the bind waits in a queue of the limit on guessing, and while others may have to wait there for it.
+    /// Held while the bind waits in a guess limit queue, and while other binds may have to wait there for it.
     place: Option<Place>,
     spray_evidence: Option<SprayEvidence>,
     new_stop: Option<Box<Stop>>,
     was_held_back: bool,
-    /// True once it has given its lease up for an identical bind under the other hashing key.
+    /// True once the flow has given up its lease to an identical bind under the other hashing key.
     has_waited_under_other_key: bool,
     stage: Stage,
 }
@@ -81,8 +81,8 @@ pub struct Flow {
 #[derive(Default)]
 #[cfg_attr(test, derive(Clone, Hash))]
 struct Admission {
-    /// The account for which the limit on guessing has let the bind pass. It is not asked again, because a password that
-    /// was looked at must be counted even if its source is stopped meanwhile.
+    /// The account for which the bind has passed the guess limit check. The check is not repeated, because a password
+    /// that was evaluated must be counted even if its source is blocked in the meantime.
     screened: Option<AccountId>,
     /// True if this name's last login was with this password.
     is_last_good: bool,
@@ -110,20 +110,21 @@ struct Admission {
 /// How many other binds of the same account may be in flight together with this one.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 enum Concurrency {
-    /// So few that the account stays open if they all fail.
+    /// Few enough that the account is not locked even if they all fail.
     #[default]
     WithinLimit,
-    /// Any number, but all with a good password.
+    /// Any number, but all with a known-good password.
     Burst,
     /// Any number, because this bind has given up waiting for a lock or a slot.
     Uncontrolled,
 }
 
 impl Admission {
-    /// Returns true if the bind is reported as one of too many logins whatever its answer will be.
+    /// Returns true if the bind is reported as one of too many concurrent logins, regardless of its result.
     ///
-    /// A browser's burst is in danger for a moment, and an alert for each page would be noise. A service account that logs
-    /// in all day is in danger whenever somebody changes its password, and its administrator must know that beforehand.
+    /// A browser's burst of logins is at risk only for a moment, and an alert for each page would be noise. A service
+    /// account that logs in all day is at risk whenever its password is changed, and its administrator must know that
+    /// in advance.
     fn counts_as_too_many_logins(&self) -> bool {
         let exceeds_limit = self.concurrency == Concurrency::Burst || self.has_too_many_members;
         self.concurrency == Concurrency::Uncontrolled
@@ -145,7 +146,7 @@ enum Stage {
     AskingOwner,
     AwaitingFirstRead,
     ReadingFirst,
-    /// With the read that has led to the lock, if it may spare another.
+    /// Holds the read that led to the lock, if reusing it may save another read.
     Locking(Option<Box<Read>>),
     TakingSlot,
     ReadingBefore,
@@ -192,13 +193,14 @@ struct FlowContext<'a, D: Driver> {
 pub enum FirstLookup<Ticket> {
     /// The same password has failed for this name, and this was the answer.
     Remembered(Arc<Verdict>),
-    /// The limit on guessing has stopped the source, which gets this answer whatever its password is.
+    /// The guess limit has blocked the source, which gets this answer regardless of the password.
     Stopped(Arc<Verdict>),
     Open(Box<Flow>, Step<Ticket>),
 }
 
 impl Flow {
-    /// Returns true if the password was right and has failed once, so that this attempt decides about a whole TTL.
+    /// Returns true if the password was correct before and has failed once, so that another failure would cache it for
+    /// a full TTL.
     #[inline]
     pub fn is_second_try(&self) -> bool {
         self.is_second_try
@@ -259,8 +261,8 @@ impl Flow {
                 }
             }
             (Stage::ReadingFirst | Stage::ReadingBefore, StepResult::Read(None)) => bind.fail(FlowError::NoDirectory),
-            // The driver has reported the result of another step. The stages are listed so that a new one does not compile
-            // until it is handled.
+            // The driver has reported a result that belongs to a different step. The stages are listed explicitly, so
+            // that a new one fails to compile until it is handled.
             (
                 Stage::AwaitingTurn(_)
                 | Stage::CheckingStop(_)
@@ -303,7 +305,7 @@ impl Flow {
         matches!(self.stage, Stage::Ended) && self.lease.is_none() && self.place.is_none()
     }
 
-    /// Returns the stop that has refused this bind, if it is the first that it refuses in the whole cluster.
+    /// Returns the block that rejected this bind, if this is the first bind that it has rejected in the whole cluster.
     pub fn new_stop(&self) -> Option<&Stop> {
         self.new_stop.as_deref()
     }
@@ -317,7 +319,7 @@ impl Flow {
         self.shadow == Shadow::WouldAnswerFromCache
     }
 
-    /// Returns true if the flow has refused a password that the directory has not refused, and that may be right.
+    /// Returns true if the flow has throttled the password: the directory has not rejected it, and it may be correct.
     pub fn was_held_back(&self) -> bool {
         self.was_held_back
     }
@@ -333,8 +335,8 @@ impl Flow {
         self.protection.enforced_soft_lockout().and(self.account())
     }
 
-    /// Returns the key of the login queue that must hear of this bind's success, because that may release waiting
-    /// logins.
+    /// Returns the key of the login queue that must be notified of this bind's success, because that may release
+    /// waiting logins.
     pub fn login_queue_key(&self) -> Option<RecordKey> {
         let Admission { slots, record_key, .. } = &self.admission;
         self.protection.enforced_soft_lockout()?;
@@ -380,7 +382,8 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     fn send(&mut self, sent: Forwarded, unprotected: Option<UnprotectedAttempt>) -> Step<D::Ticket> {
-        // The directory counts this one. A gateway for a second factor may take half a minute for it.
+        // Leave the queue: the directory counts this attempt itself, and a two-factor gateway may take half a minute to
+        // respond.
         self.leave_queue();
         self.flow.stage = Stage::Sent(sent);
         let too_many = self.flow.admission.counts_as_too_many_logins().then_some(UnprotectedAttempt::TooManyLogins);
@@ -402,9 +405,9 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Returns the evidence for the detection of password spraying, if this failure is a guess.
     ///
-    /// A password that was once right for the name is none: if a class of students all change the same initial
-    /// password, and their phones go on sending it, that would look like spraying. Nor is a failure at a locked
-    /// account, because the directory may refuse the right password too.
+    /// A password that was once correct for the name is not a guess: if a class of students all change the same initial
+    /// password, and their phones keep sending it, that would look like spraying. A failure at a locked account is not
+    /// a guess either, because the directory may reject the correct password too.
     fn evidence_of_guess(&self, is_account_locked: bool) -> Option<SprayEvidence> {
         let counts = !is_account_locked && !self.cache.shards().was_right(&self.flow.credential);
         counts.then(|| SprayEvidence::Guess(self.flow.account()))
@@ -450,7 +453,7 @@ fn waiter<D: Driver>(driver: &D, ticket: &mut Option<D::Ticket>) -> D::Waiter {
 
 #[cfg(test)]
 impl Flow {
-    /// Returns what tells two flows of one login apart, without its times.
+    /// Returns the state that distinguishes two flows of one login, excluding times.
     pub(super) fn progress(&self) -> impl std::hash::Hash {
         let sent = match &self.stage {
             Stage::Sent(sent) | Stage::ReadingAfter { sent, .. } => Some(sent),

@@ -11,8 +11,8 @@ use crate::store::record::{EventKind, FailedAttempt, PresentedPassword, Record, 
 use crate::store::{BindCache, Credential, PasswordTags, StoreEffect, Verdict};
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Returns the answer to a wrong password. If it has failed under another name of the account, the failure is
-    /// copied to this name, so that the next try is answered from the cache without a read.
+    /// Returns the answer to a known-bad password. If the password has failed under another name of the account, the
+    /// failure is copied to this name, so that the next attempt is answered from the cache without a read.
     pub(super) fn remember_as_wrong(&mut self, evidence: &Evidence<'_>, read: &Read) -> Arc<Verdict> {
         let (credential, now) = (&self.flow.credential, self.now);
         if let Some(remembered) = self.cache.remembered(credential, now).filter(|_| evidence.is_refused_by_name()) {
@@ -26,11 +26,11 @@ impl<D: Driver> FlowContext<'_, D> {
         verdict
     }
 
-    /// Returns the answer to a password that is held back.
+    /// Returns the answer to a password that is throttled.
     ///
-    /// The failure of a stale one is copied to this name with its TTL already over. The cache then refuses it only for
-    /// as long as this read is used: a phone causes no read with each try, and the password is still sent as soon as a
-    /// later read shows that there is an attempt for it.
+    /// The failure of a stale password is copied to this name with its TTL already expired. The cache then rejects it
+    /// only for as long as this read is used: a phone does not cause a read with each attempt, and the password is
+    /// still sent as soon as a later read shows that an attempt is available.
     pub(super) fn remember_refusal(&mut self, evidence: &Evidence<'_>, is_stale: bool, read: &Read) -> Arc<Verdict> {
         let (credential, verdict, now) = (&self.flow.credential, self.refusal_after(read), self.now);
         let Some(state) = read.state() else { return verdict };
@@ -46,8 +46,8 @@ impl<D: Driver> FlowContext<'_, D> {
         verdict
     }
 
-    /// Counts a password that was held back, and records it so that its next try is known as a repetition. Returns `spent`
-    /// if it is the first password that is held back at this number of failures.
+    /// Counts a throttled password, and records it so that its next attempt is recognized as a repetition. Returns
+    /// `spent` if it is the first password that is throttled at this failure count.
     pub(super) fn record_as_held_back(
         &mut self,
         record_key: RecordKey,
@@ -72,8 +72,9 @@ impl<D: Driver> FlowContext<'_, D> {
         began_at
     }
 
-    /// Returns false if the password has failed since the last change, as a phone's has that is held back after its TTL, or
-    /// has failed since it was held back. Returns `None` if the record does not show it as held back.
+    /// Returns whether a throttled password is still untried, or `None` if the record does not show it as throttled. It
+    /// is not untried if it has failed since it was throttled, or since the last change, like a phone's password that
+    /// is throttled after its TTL.
     pub(super) fn is_held_back_untried(&self) -> Option<bool> {
         let selected = self.flow.admission.record_key.map(|(record_key, _)| record_key);
         let record_key = selected.or_else(|| Some(self.cache.record_of(&self.flow.credential)?.0))?;
@@ -84,7 +85,8 @@ impl<D: Driver> FlowContext<'_, D> {
         Some(at < held.at && failed.presented.version != held.presented.version)
     }
 
-    /// The name's last answer may say that its password has expired. Alice must not hear that after she has changed it.
+    /// The name's last answer may say that the password has expired. The user must not get that answer after changing
+    /// the password.
     fn refusal_after(&self, read: &Read) -> Arc<Verdict> {
         let verdict = self.refusal(read.kind);
         if verdict.tells_of_expiry() && read.state().is_some_and(|state| state.expired_password.is_none()) {
@@ -98,8 +100,8 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 }
 
-/// Returns an answer that cannot be told from the directory's own to a wrong password. An attacker could otherwise see
-/// which of his guesses were never checked, and try those again later.
+/// Returns an answer that is indistinguishable from the directory's own answer to an incorrect password. Otherwise, an
+/// attacker could see which guesses were never checked, and retry them later.
 pub(super) fn wrong_password<W>(cache: &BindCache<W>, credential: &Credential, kind: Option<Kind>) -> Arc<Verdict> {
     cache.usual_refusal(&credential.name).unwrap_or_else(|| {
         Arc::new(match kind {
@@ -111,11 +113,11 @@ pub(super) fn wrong_password<W>(cache: &BindCache<W>, credential: &Credential, k
     })
 }
 
-/// Marks a wrong password as stale in the record once it has come as often as the threshold, because it is then
-/// probably stored in a device.
+/// Marks a known-bad password as stale in the record once it has been sent as many times as the threshold, because it
+/// is then probably stored in a device.
 ///
-/// Only this member counts the hits, and a flush deletes them. Without the mark, the phone's old password would be new
-/// again after a flush, and take the attempt that the help desk meant for Alice.
+/// Only this member counts the hits, and a flush deletes them. Without the mark, a phone's old password would be
+/// unknown again after a flush, and take the attempt that the help desk intended for the user.
 #[must_use = "effects must be published"]
 pub(super) fn mark_stale_if_from_device<W>(
     cache: &BindCache<W>,

@@ -1,6 +1,6 @@
-//! What the limit on guessing does to a bind before its password is looked at: it refuses a stopped source, and lets the
-//! others wait behind the guesses that have not been counted yet. Neither the answer nor its time may depend on the
-//! password, or a guesser could go on checking.
+//! Applies the guess limit to a bind before its password is evaluated: rejects a blocked source, and makes other binds
+//! wait behind the guesses that have not been counted yet. Neither the answer nor its timing may depend on the
+//! password, or an attacker could keep checking passwords.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,21 +18,21 @@ use crate::store::record::{Record, RecordKey};
 use crate::store::{Credential, PasswordTags, Source};
 use crate::time::Tick;
 
-/// What the first look at a bind's account has shown.
+/// The result of the quick initial check of a bind's account.
 pub(super) enum Screening<'a, W> {
     /// Guessing is not limited, or the first read of the name's account is not over yet.
     Skipped,
     Passed(AccountId, Arc<Record>, LockedQueue<'a, W>),
-    /// The source is stopped, and nothing is to be read or reported.
+    /// The source is blocked, and nothing needs to be read or reported.
     Stopped,
-    /// It takes more than a look: see [`FlowContext::screen`].
+    /// The quick check is not enough: see [`FlowContext::screen`].
     Open(AccountId),
 }
 
 /// Whether the bind has read its account immediately before it is screened.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum AccountRead {
-    /// The read may have failed. It is not repeated to check a block.
+    /// The account was just read. Even if that read failed, it is not repeated to check a block.
     Fresh,
     NotYet,
 }
@@ -64,8 +64,8 @@ fn stopped_bind(record: &Record, extra: u32, source: Source, now: Tick) -> Optio
     GuessLimit { record, extra, state: None, flushed_at: record.failures_forgotten_at(), now }.stopped_bind(source)
 }
 
-/// Returns true if binds of this name still queue behind the read that has found its account. A later one lines up there
-/// too, so that a burst keeps its order.
+/// Returns true if binds of this name still queue behind the read that has found its account. A later bind joins that
+/// queue too, so that a burst keeps its order.
 #[inline]
 pub(super) fn is_first_read_awaited<D: Driver>(driver: &D, credential: &Credential) -> bool {
     driver.cache().guess_queues.lock(RecordKey::Name(credential.name), Awaited::FirstRead).is_full()
@@ -81,7 +81,7 @@ pub(super) fn account_of<D: Driver>(driver: &D, credential: &Credential) -> Opti
     Some((account, driver.cache().record(RecordKey::Account(account))))
 }
 
-/// Returns true if the binds after this one must not overtake it, because it may be held back and counted.
+/// Returns true if the binds after this one must not overtake it, because it may be throttled and counted.
 #[inline]
 pub(super) fn needs_place<D: Driver>(driver: &D, flow: &Flow, account: AccountId, record: &Record) -> bool {
     let credential = &flow.credential;
@@ -106,7 +106,7 @@ fn can_be_stopped<D: Driver>(driver: &D, credential: &Credential) -> bool {
 }
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Returns the next step, or `None` if the bind's password may be looked at.
+    /// Returns the next step, or `None` if the bind's password may be evaluated.
     pub(super) fn screen(&mut self, account: AccountId, read: AccountRead) -> Option<Step<D::Ticket>> {
         let extra = self.flow.protection.guess_limit()?;
         if self.flow.admission.screened == Some(account) {
@@ -129,10 +129,12 @@ impl<D: Driver> FlowContext<'_, D> {
         None
     }
 
-    /// Sends a new guess to the directory at once, if nobody is stopped for its account and too many wait for `lock`.
+    /// Sends a new guess to the directory immediately, if no source can be blocked for its account and too many binds
+    /// wait for `lock`.
     ///
-    /// The good password waits for nothing there, so that a stranger cannot slow a service down. Of 300 passwords that he
-    /// sends at once, the right one would log in while the others still queue. Directly, it would meet a locked account.
+    /// A known-good password does not wait for that lock, so that an attacker cannot slow down a service. Of 300
+    /// passwords that an attacker sends at once, the correct one would therefore log in while the others still queue.
+    /// Without the proxy, it would find the account locked.
     pub(super) fn send_if_too_many_wait(&mut self, lock: AccountLock) -> Option<Step<D::Ticket>> {
         let (AccountLock::Budget(record_key), None) = (lock, &self.flow.place) else { return None };
         self.flow.protection.guess_limit()?;
@@ -141,7 +143,7 @@ impl<D: Driver> FlowContext<'_, D> {
         if is_stoppable || self.flow.admission.is_locked_out {
             return None;
         }
-        // Without a login, no password is good, and the right one queues like the others.
+        // Without an earlier login, no password is known-good, and the correct one queues like the others.
         if self.flow.admission.judgment.is_good()
             || self.flow.admission.is_last_good
             || !self.knows_login(Some(record_key))
@@ -180,7 +182,7 @@ impl<D: Driver> FlowContext<'_, D> {
         ticket
     }
 
-    /// Screens a bind that has waited or read, and takes it on from where it was.
+    /// Screens a bind that has waited or read, and resumes it where it left off.
     pub(super) fn screen_and_go_on(&mut self, account: AccountId, read: AccountRead) -> Step<D::Ticket> {
         match self.screen(account, read) {
             Some(step) => step,
@@ -189,8 +191,8 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Refuses the bind of a stopped source, or reads its account first. A change of the password ends the prevented
-    /// lock, and only a read shows it.
+    /// Rejects the bind of a blocked source, or reads its account first. A password change ends the prevented lockout,
+    /// and only a read reveals it.
     fn stop(&mut self, account: AccountId, stopped: StoppedBind, read: AccountRead) -> Step<D::Ticket> {
         if read == AccountRead::Fresh {
             self.accounts.note_stop_check(account, self.flow.protection.reread_after.unwrap_or_default(), self.now);
@@ -222,7 +224,7 @@ impl<D: Driver> FlowContext<'_, D> {
         self.accounts.note(self.cache, self.flow.credential.name, read, self.now);
         self.note_change(RecordKey::Account(state.account), read);
         self.note_read_for_limit(RecordKey::Account(state.account), read, BindAfterRead::IsJudged);
-        // The name may belong to a new account by now, which nobody has guessed at.
+        // The name may belong to a new account by now, for which there have been no guesses.
         self.screen_and_go_on(state.account, AccountRead::Fresh)
     }
 }

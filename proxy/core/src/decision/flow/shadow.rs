@@ -7,7 +7,7 @@ pub(super) enum Shadow {
     WouldForward,
     /// The cache had an answer for this password under this name.
     WouldAnswerFromCache,
-    /// The cache had none, but the password is known to be wrong from the account's record or from an identical bind.
+    /// The cache had no answer, but the account's record or an identical bind shows that the password is known-bad.
     WouldRefuseLater,
 }
 

@@ -14,21 +14,22 @@ use crate::store::PasswordTags;
 use crate::store::record::{Record, RecordKey};
 
 /// A bind needs another lock whenever a read leads to another account or shows a newer change. Replicas that disagree
-/// could keep that up for ever, so a bind that needs more locks than this gets "busy".
+/// could cause that indefinitely, so a bind that needs more locks than this gets "busy".
 const MAX_LOCKS_PER_BIND: u32 = 4;
-/// The time within which a login that is already in flight is expected to fail, and all members to hear of it.
+/// The time within which a login that is already in flight is expected to fail, and all members to learn of that
+/// failure.
 pub const LOGIN_DRAIN_TIME: Duration = Duration::from_millis(250);
 
 /// How many of an account's logins may be in flight at this member.
 #[derive(Clone, Copy)]
 pub(super) enum SlotLimit {
     One,
-    /// The member's part of [`max_logins_in_flight`].
+    /// This member's share of [`max_logins_in_flight`].
     MemberShare,
 }
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Returns what the bind has to wait for, or `None` if the judge can rule on the strength of this read.
+    /// Returns what the bind has to wait for, or `None` if the judge can rule based on this read.
     pub(super) fn wait_before_ruling(
         &mut self,
         class: PasswordClass,
@@ -38,15 +39,16 @@ impl<D: Driver> FlowContext<'_, D> {
         read: &Read,
     ) -> Option<Step<D::Ticket>> {
         let is_good = match class {
-            // Its ruling does not depend on the account's budget, so no other bind can change it.
+            // The ruling on a known-bad password does not depend on the account's budget, so no other bind can change
+            // it.
             PasswordClass::Wrong => return None,
             PasswordClass::Good => true,
             PasswordClass::ProbablyGood | PasswordClass::Stale | PasswordClass::New => false,
         };
         let has_soft_lockout = self.has_soft_lockout();
-        // A good password goes on without the read, so that a slow directory does not keep Alice out. With the soft
-        // lockout, any other one gets "busy" if the read was late, because the counter may be one short of the lock. If
-        // the account cannot be read at all, the members go by their own count.
+        // A known-good password proceeds without the read, so that a slow directory does not keep the user out. With
+        // soft lockout, any other password gets "busy" if the read timed out, because the failure count may be one
+        // below the threshold. If the account cannot be read at all, the members use their own count.
         if matches!(read.found, Found::Late | Found::Unreadable) && (is_good || !has_soft_lockout) {
             return None;
         }
@@ -54,7 +56,8 @@ impl<D: Driver> FlowContext<'_, D> {
             return Some(self.fail(FlowError::FailuresUnknown));
         }
         let is_safe = is_good && !self.could_lock_if_changed(record, read, self.driver.members());
-        // The name's last good password has already taken the lock on the password before the read, if it needed it.
+        // The name's last known-good password has already taken the lock on the password before the read, if it needed
+        // it.
         let needs_no_lock = is_safe && self.flow.admission.is_last_good;
         if let Some(lock) = self.missing_lock(record_key, password, is_safe).filter(|_| !needs_no_lock) {
             return Some(self.wait_for_lock(lock, Duration::ZERO));
@@ -71,19 +74,19 @@ impl<D: Driver> FlowContext<'_, D> {
         record.changed_since_login().and_then(|_| self.take_slot(record_key, SlotLimit::One))
     }
 
-    /// Returns how long a password that is not good must wait because the entry was changed a moment ago.
+    /// Returns how long a password that is not known-good must wait because the entry was changed a moment ago.
     ///
-    /// OpenLDAP, 389 DS and FreeIPA store the time of a change in whole seconds. If Alice logged in and changed her
-    /// password again within that second, we would not notice. The password in between would stay good, and be sent
-    /// even if its failure locks the account. So wait until that second is over.
+    /// OpenLDAP, 389 DS and FreeIPA store the time of a change in whole seconds. If the user logged in and changed the
+    /// password again within that second, the proxy would not notice. The intermediate password would stay known-good,
+    /// and be sent even if its failure locks the account. So wait until that second is over.
     ///
     /// 389 DS also writes that time only after it has answered. A new password that succeeded before then would be
-    /// recorded under the old version, and look like the former one afterwards. So there, wait after any write.
+    /// recorded under the old version, and look like the former one afterwards. So with 389 DS, wait after any write.
     fn pause_for_change(&mut self, read: &Read) -> Duration {
         let Some(state) = read.state().filter(|_| self.has_soft_lockout()) else { return Duration::ZERO };
         let dated = if let PasswordChange::Password(changed) = state.changed { Some(changed) } else { None };
-        // A job may write to the entry all the time. Stop waiting for writes before the bind runs out of locks, or
-        // Alice would never get in.
+        // A job may write to the entry all the time. Stop waiting for writes before the bind runs out of locks, or the
+        // user could never log in.
         let written = state.last_write.filter(|_| self.flow.admission.locks_taken < MAX_LOCKS_PER_BIND);
         let Some(changed) = dated.max(written) else { return Duration::ZERO };
         let settled = self.flow.admission.waited_out_change.replace((state.password_version, changed));
@@ -99,9 +102,9 @@ impl<D: Driver> FlowContext<'_, D> {
     /// Returns how long to wait for logins that were sent before the change was recorded. A bind waits for them only
     /// once.
     ///
-    /// Until then, the other members sent the former password as a good one, without a lock. Those logins may be
-    /// failing right now, and a password that is sent beside them could be the failure that locks the account. Without
-    /// the soft lockout only the former password waits, so that it meets their failure instead of adding its own.
+    /// Until then, the other members sent the former password as known-good, without a lock. Those logins may be
+    /// failing right now, and a password that is sent concurrently could be the failure that locks the account. Without
+    /// soft lockout, only the former password waits, so that it reuses their failure instead of adding its own.
     fn pause_for_logins(&mut self, record: &Record, password: PasswordTags) -> Duration {
         let Some(noted_at) = record.changed_since_login() else { return Duration::ZERO };
         let may_have_raced =
@@ -114,13 +117,13 @@ impl<D: Driver> FlowContext<'_, D> {
         pause
     }
 
-    /// Returns true if a good password could lock the account, together with so many `others` in flight, in case it was
-    /// changed and the read does not show that.
+    /// Returns true if a known-good password, together with the given number of `others` in flight, could lock the
+    /// account if it was changed and the read does not show that.
     ///
     /// This happens where changes do not show at all, and at FreeIPA, where a change just after the read leaves the
-    /// counter as it is. At 4 failures of 5, Alice's phone would then lock her out. Otherwise there is no such risk:
-    /// OpenLDAP and 389 DS clear the counter with the change, and Active Directory usually does not count the former
-    /// password.
+    /// counter as it is. At 4 failures of 5, the user's phone would then lock the account. Otherwise there is no such
+    /// risk: OpenLDAP and 389 DS clear the counter with the change, and Active Directory usually does not count the
+    /// former password.
     pub(super) fn could_lock_if_changed(&self, record: &Record, read: &Read, others: u32) -> bool {
         let (Some(state), Some(policy)) = (read.state(), read.policy()) else { return false };
         let kind = state.directory;
@@ -131,8 +134,8 @@ impl<D: Driver> FlowContext<'_, D> {
         may_count && spent > 0 && can_lock && policy.would_lock(spent.saturating_add(others))
     }
 
-    /// Returns the lock that the bind needs and does not hold yet. `is_safe` says that the password is good, and is not
-    /// expected to lock the account. The lock on the budget also serves as the lock on a password.
+    /// Returns the lock that the bind needs and does not hold yet. `is_safe` says that the password is known-good, and
+    /// is not expected to lock the account. The lock on the budget also serves as the lock on a password.
     pub(super) fn missing_lock(
         &self,
         record_key: RecordKey,
@@ -170,8 +173,8 @@ impl<D: Driver> FlowContext<'_, D> {
     /// Returns the step that takes a slot, unless the bind needs none or already has one under a limit at least as
     /// strict.
     ///
-    /// Active Directory is no exception. It spares the former password only if the domain keeps a password history, and
-    /// without one a change would make twenty logins in flight count, and lock the account.
+    /// This also applies to Active Directory. It ignores failures of the former password only if the domain keeps a
+    /// password history. Without one, a change would make twenty logins in flight count, and lock the account.
     pub(super) fn take_slot(&mut self, account: RecordKey, limit: SlotLimit) -> Option<Step<D::Ticket>> {
         if !self.has_soft_lockout() || self.flow.admission.concurrency != Concurrency::WithinLimit {
             return None;
@@ -204,8 +207,8 @@ impl<D: Driver> FlowContext<'_, D> {
 
 /// Returns how many logins of one account all members together may have in flight.
 ///
-/// At a threshold of 5 that is 3. If a change of the password makes all three fail, the account stays open, and the new
-/// password can still be sent, because even its failure would only be the fourth.
+/// At a threshold of 5, the limit is 3. If a password change makes all three fail, the account is not locked, and the
+/// new password can still be sent, because even its failure would only be the fourth.
 pub fn max_logins_in_flight(threshold: u32) -> u32 {
     threshold.saturating_sub(2)
 }

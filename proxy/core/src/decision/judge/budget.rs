@@ -1,8 +1,9 @@
 //! The attempts that an account has left.
 //!
-//! The budget is the threshold less the reserve. Its last attempt is kept for the owner's new password. Beyond it there is
-//! one more after a flush, after a change, and whenever the directory's own lock would have ended; but never one whose
-//! failure would lock the account. Failures that the members have not forwarded use up the budget, but not that attempt.
+//! The failure budget is the threshold minus the reserve. Its last attempt is kept for the user's new password. One
+//! extra attempt is granted after a flush, after a change, and whenever the directory's own lockout would have ended,
+//! but never one whose failure would lock the account. Failures that bypassed the members use up the budget, but not
+//! the attempt that is kept for the user.
 
 use std::time::Duration;
 
@@ -17,30 +18,30 @@ use crate::time::Tick;
 
 /// A person needs at least this long to send a password again. An attacker does not send it again at all.
 const MIN_RETYPE_PAUSE: Duration = Duration::from_secs(1);
-/// A source has stopped guessing when none of its passwords was held back for this time.
+/// A source is no longer considered to be guessing when none of its passwords was throttled for this time.
 const GUESSING_ENDS_AFTER: Duration = Duration::from_secs(10);
-/// Where locks do not end by themselves, the attempt that is kept for the owner is free for anybody after this time.
-/// Otherwise one typing error too many would leave Alice's own address marked as guessing for ever.
+/// Where lockouts do not expire, the attempt that is kept for the user becomes available to any source after this time.
+/// Otherwise, one typo too many would leave the user's own address marked as guessing forever.
 const MAX_RESERVATION: Duration = Duration::from_secs(900);
-/// The reserve that a second chance leaves without `softLockout`.
+/// The reserve that retries of failed passwords must leave when `softLockout` is not set.
 pub(in crate::decision) const RETRY_RESERVE: u32 = 2;
 
 /// The budget of one account at one moment.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::decision) struct Budget<'a> {
     pub count: FailureCount<'a>,
-    /// As configured. See [`crate::account::LockoutPolicy::reserve`].
+    /// The configured reserve. See [`crate::account::LockoutPolicy::reserve`].
     pub reserve: u32,
-    /// The last flush of this account. A write counts as one only by [`Self::after_write`].
+    /// The last flush of this account. A write counts as a flush only through [`Self::after_write`].
     pub flushed_at: Option<Tick>,
     /// `None` if guessing is not limited.
     pub limit: Option<GuessLimit<'a>>,
 }
 
-/// The attempts that are left for new passwords.
+/// The attempts that are left for unknown passwords.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AttemptsLeft {
-    /// Every one is tried.
+    /// Every unknown password is forwarded.
     Free,
     /// The last attempt of the budget, or the one that a change or a flush has added.
     OneForOwner,
@@ -51,13 +52,16 @@ pub(super) enum AttemptsLeft {
 }
 
 impl Budget<'_> {
-    /// Gives the last write through a member the attempt of a flush, if no read shows what it has changed.
+    /// Treats the last write through a member like a flush, which grants one attempt, if no read shows what the write
+    /// changed.
     ///
-    /// While the reader account is locked, Alice mistypes twice, a portal resets her password, and her phone sends the old
-    /// one. By the members' own count the budget is spent, and her new password would be held back for the lock time.
+    /// For example, while the service account is locked, a user mistypes twice, a portal resets the password, and the
+    /// user's phone sends the old one. By the members' own count the budget is spent, and the new password would be
+    /// throttled for the lockout duration.
     ///
-    /// Unlike a flush, a write never gives an attempt whose failure would lock. It may have left the counter as it is, and a
-    /// stranger can make one seem to succeed. For the same reason the limit on guessing ignores it.
+    /// Unlike a flush, a write never grants an attempt whose failure would lock the account. The write may have left
+    /// the failure count unchanged, and an attacker can make a write seem to succeed. For the same reason, the guess
+    /// limit ignores writes.
     pub(in crate::decision) fn after_write(self, written_at: Option<Tick>) -> Self {
         if self.count.state.is_some() || self.would_lock() {
             return self;
@@ -65,7 +69,7 @@ impl Budget<'_> {
         Self { flushed_at: self.flushed_at.max(written_at), ..self }
     }
 
-    /// Returns the number of failures from which passwords are held back.
+    /// Returns the failure count at which throttling begins.
     fn size(&self) -> u32 {
         self.count.policy.budget(self.reserve)
     }
@@ -91,8 +95,8 @@ impl Budget<'_> {
 
     /// Returns true if a stale password that has failed is sent again where there is no soft lockout.
     ///
-    /// Only the directory's counter decides. The members' own count may miss an unlock, and would then refuse a
-    /// password that has become right, at a site that has not asked for any password to be held back.
+    /// Only the directory's failure count decides. The members' own count may miss an unlock, and would then reject a
+    /// password that has become correct, at a site that has not enabled throttling.
     pub(super) fn allows_retry(&self) -> bool {
         self.count.counter().is_none_or(|counter| self.is_harmless(counter) || counter < self.size())
     }
@@ -104,16 +108,16 @@ impl Budget<'_> {
 
     /// Returns true if every password is sent, whatever the budget says.
     ///
-    /// That is so at a count of 0, or nobody could log in at a threshold of 1. It is also so while the account is
-    /// locked, because the directory counts nothing then, and for the first failure after [`Lock::Over`], which does
-    /// not lock again. Holding Alice's password back in those cases would protect nothing.
+    /// This applies at a count of 0, or no user could log in at a threshold of 1. It also applies while the account is
+    /// locked, because the directory counts nothing then, and to the first failure after [`Lock::Over`], which does not
+    /// lock the account again. Throttling in those cases would protect nothing.
     fn is_harmless(&self, spent: u32) -> bool {
         let lock = self.count.state.map_or(Lock::Open, |state| state.lock);
         spent == 0 || lock.is_in_force() || (lock == Lock::Over && !self.count.has_unshown_failure())
     }
 
-    /// Any password may take the last attempt of the budget while a change has added one for the owner. A flush adds no such
-    /// room: its attempt ends after ten minutes, and she would then have none.
+    /// Any password may take the last attempt of the budget while a change has added one for the user. A flush does not
+    /// have this effect: its attempt expires after ten minutes, and the user would then have none.
     fn leaves_attempt_of_change(&self, spent: u32) -> bool {
         spent < self.size()
             && !self.count.policy.would_lock(spent.saturating_add(1))
@@ -123,11 +127,11 @@ impl Budget<'_> {
                 .is_some_and(|state| self.is_change_on_record(state) && self.has_attempt_of_change(state))
     }
 
-    /// Returns true if a flush has an attempt for this stale password. A job may have set Alice's password again, so
-    /// that her right one is stale, and the help desk must be able to let her in.
+    /// Returns true if a flush grants an attempt to this stale password. A job may have set the same password again,
+    /// which makes the correct password stale, and the help desk must be able to let the user in.
     ///
-    /// There is none while a new password is waiting, that is, has been held back twice since the last login. That one
-    /// is more likely hers, and the phone's old password would take the attempt from it.
+    /// No attempt is granted while an unknown password is waiting, that is, has been throttled twice since the last
+    /// login. That password is more likely the user's, and a phone's old password would take the attempt from it.
     pub(super) fn is_stale_freed_by_flush(&self, password: PasswordTags) -> bool {
         let FailureCount { record, state, now, .. } = self.count;
         let Some((flushed, state)) = self.flushed_at.zip(state) else { return false };
@@ -141,8 +145,8 @@ impl Budget<'_> {
             && !held_since_login.any(is_waiting)
     }
 
-    /// The help desk sets a new password, and flushes in the same breath. If that freed stale passwords, the phone's old one
-    /// would take the attempt that the change has given to the new one.
+    /// The help desk often sets a new password and flushes immediately afterward. If that flush freed stale passwords,
+    /// a phone's old password would take the attempt that the change granted to the new one.
     fn is_flush_after_change(&self, flushed: Tick, state: &AccountState, password: PasswordTags) -> bool {
         let record = self.count.record;
         let unseen = record.last_unseen_change();
@@ -153,18 +157,19 @@ impl Budget<'_> {
         was_refused_in_between || unseen.max(dated).is_none_or(|changed| changed.after(SETTLING_TIME) < flushed)
     }
 
-    /// Returns true if a flush grants an attempt although, by the members' own count, its failure would lock.
+    /// Returns true if a flush grants an attempt although, by the members' own count, its failure would lock the
+    /// account.
     ///
-    /// Where the counter is hidden, the members do not see that the help desk has unlocked the account, and would keep
-    /// Alice out. So they believe a flush that comes after the last failure.
+    /// If the failure count is hidden, the members cannot see that the help desk has unlocked the account, and would
+    /// keep the user out. So they trust a flush that comes after the last failure.
     fn is_own_count_overruled(&self) -> bool {
         self.count.counter().is_none() && self.flushed_at >= self.last_failure() && self.has_attempt_of_flush()
     }
 
     /// Returns true if an exempt account gets the attempt of a change or a flush although its counter is at the threshold.
     ///
-    /// Its logins are not limited, so a change of a busy service's password makes twenty of them fail at once. The directory
-    /// does not lock it for that, and its new password must get in.
+    /// The logins of an exempt account are not limited, so a change of a busy service's password makes twenty of them
+    /// fail at once. The directory does not lock the account for that, and its new password must be forwarded.
     fn has_attempt_of_exempt_account(&self) -> bool {
         self.count.state.is_some_and(|state| state.policy.is_exempt()) && self.has_extra_attempt()
     }
@@ -175,8 +180,8 @@ impl Budget<'_> {
 
     /// Returns true if a flush has added an attempt beyond the budget, and no login or failure has used it.
     ///
-    /// This is how the help desk lets Alice try her new password after an attack has spent the budget. The attempt
-    /// expires, so that it does not stay open for the next attack.
+    /// This is how the help desk lets a user try a new password after an attack has spent the budget. The attempt
+    /// expires, so that it is not left for the next attack.
     fn has_attempt_of_flush(&self) -> bool {
         let (Some(flushed), FailureCount { record, now, .. }) = (self.flushed_at, self.count) else { return false };
         let is_used = record.last_success() > Some(flushed)
@@ -186,8 +191,8 @@ impl Budget<'_> {
 
     /// Returns true if a change of the password has added an attempt beyond the budget, and no failure has used it.
     ///
-    /// At Active Directory and FreeIPA a change leaves the counter as it is. If the budget was spent before the help
-    /// desk set a new password, that password would otherwise be held back.
+    /// In Active Directory and FreeIPA, a change does not reset the failure count. If the budget was spent before the
+    /// help desk set a new password, that password would otherwise be throttled.
     fn has_attempt_of_change(&self, state: &AccountState) -> bool {
         let (record, current) = (self.count.record, state.password_version);
         let mut since_change = record.failures().filter(|(_, failed)| failed.presented.version == Some(current));
@@ -203,8 +208,8 @@ impl Budget<'_> {
         follows_failures || self.is_change_on_record(state)
     }
 
-    /// Returns true if the members themselves have seen a change that no login has followed. They still know of that one
-    /// after the next failure.
+    /// Returns true if the members themselves have seen a change that no login has followed. They still know about such
+    /// a change after the next failure.
     fn is_change_on_record(&self, state: &AccountState) -> bool {
         let (record, current) = (self.count.record, state.password_version);
         record.awaits_login_after_change(current) || record.changed_unseen(current) > record.last_success()
@@ -220,11 +225,11 @@ impl Budget<'_> {
         self.count.record.failures().next_back().map(|(at, _)| at)
     }
 
-    /// Returns true if passwords have been held back for as long as the directory itself would have locked the account,
+    /// Returns true if passwords have been throttled for as long as the directory itself would have locked the account,
     /// counted from the last failure whose time is known.
     ///
-    /// A real lock ends after that time. If holding back did not, a few guesses would keep Alice's new password out for
-    /// longer than a lock does.
+    /// A real lockout ends after that time. If throttling did not, a few guesses would keep the user's new password out
+    /// for longer than a lockout does.
     fn has_held_long_enough(&self, spent: u32) -> bool {
         let FailureCount { policy, record, now, .. } = self.count;
         let Some(lock_time) = policy.lockout.or((spent < self.size()).then_some(MAX_RESERVATION)) else { return false };
@@ -232,11 +237,11 @@ impl Budget<'_> {
         since.is_some_and(|since| now >= since.after(lock_time))
     }
 
-    /// Returns true if another new password from this source was held back lately, or has failed since the last
-    /// success, change or flush. Such a source gets the last attempt only by repeating a password, or an attacker would
-    /// use it up with his next guess.
+    /// Returns true if another unknown password from this source was throttled recently, or has failed since the last
+    /// success, change, or flush. Such a source gets the last attempt only by repeating a password; otherwise, an
+    /// attacker would use it up with the next guess.
     ///
-    /// Stale passwords do not count. A mail server sends the phone's old password and Alice's new one from the same
+    /// Stale passwords do not count. A mail server sends the phone's old password and the user's new one from the same
     /// address, and the first must not make the second look like a guess.
     pub(super) fn is_source_guessing(&self, source: SourceTag, password: PasswordTags) -> bool {
         let FailureCount { policy, record, state, now, .. } = self.count;
@@ -245,13 +250,15 @@ impl Budget<'_> {
             let comes_from_device = u32::from(held.tries) >= policy.max_failures;
             is_other(&held.presented) && !is_held_as_stale(held.presented, state, comes_from_device)
         };
-        // With a short lock time, wait at most half of it. Otherwise Alice would wait longer here than for a real lock.
+        // With a short lockout duration, wait at most half of it. Otherwise, the user would wait longer here than for a
+        // real lockout.
         let lately = policy.lockout.map_or(GUESSING_ENDS_AFTER, |lock_time| GUESSING_ENDS_AFTER.min(lock_time / 2));
         if record.held_back().take_while(|held| now < held.at.after(lately)).any(is_guess) {
             return true;
         }
-        // Nothing of a stopped source is held back. Its next guess would otherwise take the attempt that a flush or the
-        // end of the lock time gives to the owner.
+        // Passwords from a blocked source are not recorded as throttled, so check for a recent block too. Otherwise,
+        // that source's next guess would take the attempt that a flush or the end of the lockout duration grants to the
+        // user.
         if self.limit.is_some_and(|limit| limit.has_stopped_within(source, lately)) {
             return true;
         }
@@ -261,12 +268,12 @@ impl Budget<'_> {
             && !self.has_held_long_enough(self.count.spent())
     }
 
-    /// Returns true if this password was held back before, and comes again after a pause, as it does when Alice retypes
+    /// Returns true if this password was throttled before, and is sent again after a pause, as when the user retypes
     /// it.
     ///
-    /// Without the pause, a tool that sends each guess twice in a row would pass as her. A flush in between counts as a
-    /// pause. A try from before the last change does not count, or a device's old password would take the new one's
-    /// attempt.
+    /// Without the pause, a tool that sends each guess twice in a row would be mistaken for the user. A flush in
+    /// between counts as a pause. An attempt from before the last change does not count, or a device's old password
+    /// would take the new password's attempt.
     pub(super) fn is_repeated(&self, password: PasswordTags) -> bool {
         let Some(held) = self.count.record.held(password) else { return false };
         let has_paused = self.count.now >= held.at.after(MIN_RETYPE_PAUSE) || self.flushed_at >= Some(held.at);

@@ -17,7 +17,7 @@ impl Evidence<'_> {
     pub fn deserves_retry(&self) -> bool {
         let Some(state) = self.state else { return false };
         let Some((at, failed)) = self.record.failure_under(self.password, state.password_version) else { return false };
-        // The login with another password shows that the account works, and that this one is incorrect.
+        // A later login with another password shows that the account works, and that this password is incorrect.
         if self.record.last_success() > Some(at) || !self.has_room_for_retry(state) {
             return false;
         }

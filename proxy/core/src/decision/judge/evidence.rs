@@ -17,7 +17,8 @@ pub(in crate::decision) struct Evidence<'a> {
     pub state: Option<&'a AccountState>,
     /// `None` if no policy is known that locks the account.
     pub threshold: Option<u32>,
-    /// The last flush, also of everything, or write to the account through a member.
+    /// The time of the last flush (of this account or of everything), or of the last write to the account through a
+    /// member.
     pub forgotten_at: Option<Tick>,
     pub name: NameMemory,
     /// `cache.ttlSeconds`.
@@ -31,17 +32,17 @@ pub(in crate::decision) struct Evidence<'a> {
 pub(in crate::decision) struct NameMemory {
     /// True if the account's latest login was under this name and with this password.
     pub is_latest_login: bool,
-    /// True if the name last logged in with it, and did so after the change that the read shows.
+    /// True if the name's last login used this password, and came after the change that the read shows.
     pub has_succeeded_since_change: bool,
     pub failure: Option<RememberedFailure>,
-    /// What the read says about that failure. `None` if it says nothing.
+    /// What the read implies for the cached failure. `None` if the read is inconclusive.
     pub current: Option<CurrentVersion>,
-    /// How often this member has refused it.
+    /// How often this member has rejected the password.
     pub hits: u32,
 }
 
 impl Evidence<'_> {
-    /// Returns true if the failure that is cached for this name still holds, according to the latest read.
+    /// Returns true if the failure that is cached for this name is still valid, according to the latest read.
     ///
     /// The cache has already let this bind through, but perhaps on a read from a replica that was ahead. The server
     /// that is about to get the bind may not have the change yet, and would count one more failure.
@@ -65,8 +66,8 @@ impl Evidence<'_> {
             Some(then) => self.version().is_some_and(|now| now != then),
             None => self.may_be_older_than_change(Some(good.at)),
         };
-        // Two changes within one second show as one. Only the login with another password gives the second one away,
-        // except at Active Directory, where the former password stays valid for a while.
+        // Two changes within one second show as one. Only a login with another password reveals the second change,
+        // except in Active Directory, where the former password stays valid for a while.
         let is_superseded = self.state.is_some_and(|state| !state.directory.spares_former_password())
             && Some(good.at) < self.record.last_success();
         !has_changed_unseen && !has_changed && !is_superseded
@@ -74,8 +75,8 @@ impl Evidence<'_> {
 
     /// Returns the version of the account's password: that of the read, or without one the last in the record.
     ///
-    /// If the read has failed, the change that an earlier one has shown still holds. The phone's former password would
-    /// otherwise pass as good, and be sent although its failure locks the account.
+    /// If the read has failed, the change that an earlier read has shown still applies. The phone's former password
+    /// would otherwise be treated as known-good, and be sent although its failure locks the account.
     fn version(&self) -> Option<PasswordVersion> {
         self.state.map(|state| state.password_version).or_else(|| self.record.last_version())
     }
@@ -89,14 +90,14 @@ impl Evidence<'_> {
     /// Returns true if the password's last login may have come before the last change. It compares their times, because
     /// that login has no password version. `recorded_at` is its time in the account's record, if it is there.
     ///
-    /// Alice's phone logs in while her account cannot be read, and needs no read after that. Without a version to compare,
-    /// its password would stay good through a change, and be sent although its failure locks the account.
+    /// A phone may log in while the account cannot be read, and needs no read after that. Without a version to compare,
+    /// its password would stay known-good through a change, and be sent although its failure locks the account.
     fn may_be_older_than_change(&self, recorded_at: Option<Tick>) -> bool {
         let Some(since_change) = self.state.and_then(time_since_change) else { return false };
         !self.name.has_succeeded_since_change && recorded_at.is_none_or(|at| self.now.since(at) > since_change)
     }
 
-    /// Returns true for a password that is no longer known to be good, although no change is certain to have ended it.
+    /// Returns true for a password that is no longer known-good, although it is not certain that it was changed.
     pub(super) fn may_still_be_good(&self) -> bool {
         match self.record.good_password(self.password) {
             // Where only `modifyTimestamp` shows a change, a new telephone number looks like a new password.
@@ -107,7 +108,7 @@ impl Evidence<'_> {
                     || (self.predates_all_changes() && Some(good.at) == self.record.last_success())
             }
             None if self.is_known_to_name_only() => true,
-            // Alice's new password has worked here, and then failed at a replica that does not have it yet.
+            // The user's new password has worked here, and then failed at a replica that does not have it yet.
             None => self.state.map(|state| state.password_version).is_some_and(|version| {
                 self.record.has_succeeded_under(self.password, version)
                     && self.record.failure_under(self.password, version).is_none()
@@ -115,10 +116,11 @@ impl Evidence<'_> {
         }
     }
 
-    /// Returns true if a password that has failed or was held back is taken for a device's.
+    /// Returns true if a password that has failed or was throttled is assumed to come from a device.
     ///
-    /// A change or a flush gives such a password a second chance as a new one, because Alice may have tried it a moment too
-    /// early. But one that has come as often as the threshold is not typed by a person, and stays stale.
+    /// A change or a flush gives such a password a second chance as an unknown one, because the user may have tried it
+    /// a moment too early. But a password that has been sent as many times as the threshold is not being typed by a
+    /// person, and stays stale.
     pub(super) fn is_stale_without_success(&self) -> bool {
         let failure = self.failure();
         let held = self.record.held(self.password).filter(|held| failure.is_none_or(|(at, _)| at <= held.at));
@@ -137,12 +139,13 @@ impl Evidence<'_> {
         !has_second_chance || self.comes_from_device()
     }
 
-    /// Returns true if it has failed, and no flush has come since.
+    /// Returns true if the password has failed, with no flush since.
     pub(super) fn has_failed(&self) -> bool {
         self.failure().map_or(self.name.failure.is_some(), |(at, _)| self.forgotten_at < Some(at))
     }
 
-    /// Returns true if the directory has refused it under the account's present password, whatever flush has come since.
+    /// Returns true if the directory has rejected the password since the last password change, regardless of any later
+    /// flush.
     pub(super) fn has_failed_since_change(&self) -> bool {
         self.failure().is_some_and(|(_, failed)| !self.has_changed_since(failed.presented.version))
     }
@@ -166,8 +169,8 @@ impl Evidence<'_> {
     /// Returns true unless the change was probably just another write to the entry.
     ///
     /// Where only `modifyTimestamp` shows a change, a job that edits every entry would give the phone's old password a
-    /// second chance each time, until it locks the account. A new password clears the counter, so we believe in one
-    /// only if the failures that now count began after the write.
+    /// second chance each time, until it locks the account. A new password clears the counter, so the proxy assumes a
+    /// password change only if the failures that now count began after the write.
     fn may_be_new_password(&self) -> bool {
         !self.shows_any_write() || self.state.is_some_and(|state| state.failures_began > state.changed.time())
     }
@@ -183,7 +186,7 @@ impl Evidence<'_> {
     }
 }
 
-/// Returns for how long the last change has certainly been in force, whatever the clocks say.
+/// Returns a lower bound for the time since the last password change, allowing for clock errors.
 pub(in crate::decision) fn time_since_change(state: &AccountState) -> Option<Duration> {
     Some(state.read_at.since(state.changed.time()?).saturating_sub(SETTLING_TIME))
 }
@@ -192,13 +195,13 @@ fn has_changed(since: Option<PasswordVersion>, state: Option<&AccountState>) -> 
     since.zip(state).is_some_and(|(then, now)| then != now.password_version)
 }
 
-/// Returns true if a password that was held back is stale. Coming often is not enough, because Alice may have retyped
-/// her right password many times. It is taken for a device's only if a change has come since.
+/// Returns true if a throttled password is stale. Frequent attempts are not enough, because the user may have retyped
+/// the correct password many times. It is attributed to a device only if the password has been changed since.
 pub(super) fn is_held_as_stale(held: PresentedPassword, state: Option<&AccountState>, comes_from_device: bool) -> bool {
     held.is_stale || (comes_from_device && has_changed(held.version, state))
 }
 
-/// Returns how often a password has come. It is a lower bound, because each member counts only its own cache hits.
+/// Returns how often a password has been sent. It is a lower bound, because each member counts only its own cache hits.
 pub(in crate::decision) fn tries(record: &Record, password: PasswordTags, hits: u32) -> u32 {
     let failures = record.failures().filter(|(_, failed)| password.has(failed.presented.password)).count() as u32;
     let held_back = record.held(password).map_or(0, |held| held.tries);

@@ -1,5 +1,5 @@
-//! Asks the judge what the next bind would meet, for `explain`: with each password that the record knows, and with one that
-//! nobody has tried.
+//! Predicts the judge's ruling on the next bind, for `explain`: for each password in the record, and for one that has
+//! never been tried.
 
 use std::time::Duration;
 
@@ -14,13 +14,15 @@ use crate::store::record::{PresentedPassword, Record, SourceTag};
 use crate::store::{PasswordTag, PasswordTags};
 use crate::time::Tick;
 
-/// An attack leaves a thousand guesses in the record, and each is judged by all the others.
+/// Limits the throttled passwords that are examined: an attack leaves a thousand guesses in the record, and judging
+/// each one involves all the others.
 const MAX_HELD_BACK: usize = 32;
-/// Tags are hashes, so nobody has these.
+/// Tags are hashes, so no real password or source has these values.
 pub(super) const UNKNOWN_PASSWORD: PasswordTag = PasswordTag(0);
 pub(super) const UNKNOWN_SOURCE: SourceTag = SourceTag(0);
 
-/// One account, as one server has just shown it. For a name without one, such as the root DN, the record is that of the name.
+/// One account, as one server has just shown it. For a name without an account, such as the root DN, the record is that
+/// of the name.
 #[derive(Clone, Copy, Debug)]
 pub struct AccountView<'a> {
     pub read: &'a Read,
@@ -32,7 +34,8 @@ pub struct AccountView<'a> {
     /// The last flush of the account, or write to it through a member.
     pub purged_at: Option<Tick>,
     pub flushed_all_at: Option<Tick>,
-    /// The time since the last login, which only the names know: a routine login changes no record.
+    /// The time since the last login, which is stored only for each name: a routine login does not change the account's
+    /// record.
     pub last_login: Option<Duration>,
     /// `cache.ttlSeconds`.
     pub ttl: Duration,
@@ -41,9 +44,9 @@ pub struct AccountView<'a> {
 
 #[derive(Clone, Debug)]
 pub struct Forecast {
-    /// For a password that nobody has tried, from an address from which nothing has failed.
+    /// The outlook for a password that has never been tried, from an address without failures.
     pub unknown: Outlook,
-    /// True if such a password must be sent twice from one of the addresses that have tried others.
+    /// True if an unknown password must be sent twice from an address that has already tried other passwords.
     pub has_failing_source: bool,
     /// The password of the last login comes first, if there was one.
     pub known: Vec<KnownPassword>,
@@ -59,7 +62,7 @@ pub struct Outlook {
 #[derive(Clone, Copy, Debug)]
 pub struct KnownPassword {
     pub password: PasswordTag,
-    /// From the address from which it came last.
+    /// The outlook from the address that last sent the password.
     pub outlook: Outlook,
     pub has_failed_since_change: bool,
     pub accepted: Accepted,
@@ -70,7 +73,7 @@ pub struct KnownPassword {
 pub enum Accepted {
     BeforeChange,
     SinceChange,
-    /// No login with it is known, or the login does not tell which password the account has now.
+    /// No login with the password is known, or the login does not show which password the account has now.
     NotKnown,
 }
 
@@ -82,7 +85,7 @@ impl Ruling {
 }
 
 impl<'a> AccountView<'a> {
-    /// Returns the sources from which every password is refused.
+    /// Returns the blocked sources, from which every password is rejected.
     pub fn stop(&self) -> Option<Stop> {
         self.limit(self.record.failures_forgotten_at())?.stop()
     }
@@ -107,7 +110,7 @@ impl<'a> AccountView<'a> {
         Some(FailureCount { policy: read.policy()?, record, state: read.state(), server: read.server, now })
     }
 
-    /// Returns what a bind meets whose source is not stopped.
+    /// Returns the forecast for a bind whose source is not blocked.
     pub fn forecast(&self) -> Forecast {
         let record = self.record;
         let failed = record.failures().rev().map(|(_, failed)| failed.presented);
@@ -142,7 +145,7 @@ impl<'a> AccountView<'a> {
         }
         let has_succeeded = self.record.successes().any(|it| it == password);
         let has_changed = self.record.version_of_last_success().is_some_and(|then| then != state.password_version);
-        // Where only `modifyTimestamp` shows a change, it may be the write that has disabled the account.
+        // Where only `modifyTimestamp` shows a change, that change may be the write that has disabled the account.
         let is_certain = matches!(state.changed, PasswordChange::Password(_));
         if has_succeeded && has_changed && is_certain { Accepted::BeforeChange } else { Accepted::NotKnown }
     }
@@ -200,14 +203,15 @@ impl<'a> AccountView<'a> {
 }
 
 impl KnownPassword {
-    /// Returns true if it is refused for what is known about it. A new one fares like [`Forecast::unknown`].
+    /// Returns true if the password is rejected because of what is known about it. An unknown password is treated like
+    /// [`Forecast::unknown`].
     pub fn is_refused(&self) -> bool {
         self.outlook.class != PasswordClass::New && self.outlook.now != Ruling::Send
     }
 }
 
 impl Forecast {
-    /// Returns the passwords that are refused although one of them may be the right one, because no other is known to be.
+    /// Returns the rejected passwords of which one may be correct, because no other password is known to be correct.
     pub fn refused_candidates(&self) -> impl Iterator<Item = &KnownPassword> {
         let has_good_one = self.known.iter().any(|it| it.outlook.class == PasswordClass::Good);
         self.known.iter().filter(move |it| it.is_refused() && !has_good_one)

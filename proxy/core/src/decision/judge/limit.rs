@@ -1,9 +1,10 @@
-//! The limit on guessing.
+//! The guess limit.
 //!
-//! The soft lockout would forward the good password, so each password that it holds back tells a guesser as much as a
-//! failure at the directory. The members therefore count these *guesses*. When the directory would have locked the account
-//! for them, a *prevented lock* begins, and lasts as long as that lock would. It allows `extraGuesses` more: at half of
-//! them the sources that guess are *stopped*, and at the whole number all sources are.
+//! Soft lockout would forward the known-good password, so each password that it throttles tells an attacker as much as
+//! a failure at the directory. The members therefore count these *guesses*. When the directory would have locked the
+//! account for them, a *prevented lockout* begins, and lasts as long as the real lockout would. It allows
+//! `extraGuesses` more guesses: at half of that number, the guessing sources are *blocked*, and at the full number, all
+//! sources are.
 
 use std::time::Duration;
 
@@ -15,7 +16,8 @@ use crate::store::{Origin, PasswordTag, PasswordTags, Source};
 use crate::time::Tick;
 
 impl Stop {
-    /// Returns the stop by the record alone. A read of the account may show that a new password has ended it.
+    /// Returns the block according to the record alone. A read of the account may show that a new password has ended
+    /// it.
     pub fn without_read(record: &Record, extra: u32, now: Tick) -> Option<Self> {
         GuessLimit { record, extra, state: None, flushed_at: record.failures_forgotten_at(), now }.stop()
     }
@@ -34,31 +36,32 @@ pub(in crate::decision) struct GuessLimit<'a> {
     pub now: Tick,
 }
 
-/// Sources that get "wrong password" for every password of an account.
+/// The blocked sources of an account, which get "wrong password" for every password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stop {
     pub sources: StoppedSources,
-    /// The end of the prevented lock.
+    /// The end of the prevented lockout.
     pub until: Tick,
-    /// Those since the prevented lock began.
+    /// The number of guesses since the prevented lockout began.
     pub guesses: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoppedSources {
     All,
-    /// Never empty. A client of an application stands for all of them, and any other IPv6 address for its /64.
+    /// The guessing sources; never empty. A client of a named application stands for all its clients, and any other
+    /// IPv6 address for its /64.
     Guessing(Vec<Source>),
 }
 
-/// A bind whose source is stopped.
+/// A bind whose source is blocked.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::decision) struct StoppedBind {
-    /// Set for the first one, which is reported. This event tells all members that the next is not the first.
+    /// Set for the first blocked bind, which is reported. This event tells all members not to report later ones.
     pub first: Option<AccountEvent>,
 }
 
-/// A password that is counted.
+/// A password that counts toward the guess limit.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::decision) struct Guess {
     pub member: Origin,
@@ -77,9 +80,9 @@ impl Stop {
 
 /// Returns true if the password would be a guess that has not been counted. `version` is the account's present one.
 ///
-/// A device that repeats its old token learns nothing new. After a change it does, so it counts again: otherwise an
-/// attacker could try all his earlier guesses at each new password for nothing. The former password is no guess at all,
-/// and Active Directory would not count it either.
+/// A device that repeats its old token learns nothing new. After a password change, a repeated password does reveal
+/// something, so it counts again: otherwise, an attacker could retry all earlier guesses against each new password for
+/// free. The former password is not a guess at all, and Active Directory would not count it either.
 pub(in crate::decision) fn is_uncounted(
     record: &Record,
     password: PasswordTags,
@@ -93,13 +96,14 @@ pub(in crate::decision) fn is_uncounted(
             let has_changed = held.presented.version.zip(version).is_some_and(|(then, now)| then != now);
             has_changed || record.last_unseen_change() > Some(held.at)
         }
-        // A password that got an error was counted, but not held back. A service would retry its new one all the time.
+        // A password that got an error was counted, but not throttled. A service would retry its new password all the
+        // time.
         None => !record.guess_counts().any(|(_, count)| password.has(count.last_password)),
     }
 }
 
 impl GuessLimit<'_> {
-    /// Returns the prevented lock that is in force, with the time of its event.
+    /// Returns the prevented lockout that is in force, with the time of its event.
     #[inline]
     fn lock(&self) -> Option<(Tick, PreventedLock)> {
         self.unread_lock().filter(|(_, lock)| !self.is_ended_by_read(lock))
@@ -111,7 +115,8 @@ impl GuessLimit<'_> {
         self.record.prevented_lock().filter(|(_, lock)| self.now < lock.until && self.flushed_at < Some(lock.began))
     }
 
-    /// Returns true if the password was changed during the lock, or the account has become exempt or ceased to be.
+    /// Returns true if the password was changed during the prevented lockout, or the account has become exempt or
+    /// ceased to be.
     fn is_ended_by_read(&self, lock: &PreventedLock) -> bool {
         if self.state.is_none() {
             return false;
@@ -120,10 +125,11 @@ impl GuessLimit<'_> {
         version != lock.version || lock.stops_sources != self.can_stop_sources()
     }
 
-    /// Returns the password version of the read with the time of its change, or those of the last lock if they are newer.
+    /// Returns the password version of the read with the time of its change, or those of the last prevented lockout if
+    /// they are newer.
     ///
-    /// A replica that is behind goes on showing the former version. If each switch between the two counted as a change, a
-    /// guesser whose binds reach both servers would have no limit.
+    /// A lagging replica keeps showing the former version. If each switch between the two counted as a change, an
+    /// attacker whose binds reach both servers would have no limit.
     fn newest_version(&self) -> (Option<PasswordVersion>, Option<DirectoryTime>) {
         let changed = self.state.and_then(|state| state.changed.time());
         match self.record.prevented_lock() {
@@ -133,7 +139,7 @@ impl GuessLimit<'_> {
     }
 
     /// Returns true if the directory is known to lock the account. For the root DN or an exempt service account it may
-    /// not, and a stranger must not be able to halt an application by typing the name of its account.
+    /// not, and an attacker must not be able to halt an application by typing the name of its account.
     fn can_stop_sources(&self) -> bool {
         self.state.is_some_and(|state| !state.policy.is_exempt())
     }
@@ -142,8 +148,8 @@ impl GuessLimit<'_> {
         self.flushed_at.filter(|flushed| *flushed >= lock.began).map_or(lock.until, |flushed| flushed.min(lock.until))
     }
 
-    /// Returns the guesses since the lock began. A login does not reset them, or a phone that polls would renew the
-    /// allowance every minute.
+    /// Returns the guesses since the prevented lockout began. A login does not reset them, or a polling phone would
+    /// reset the guess limit every minute.
     fn guesses_in(&self, lock: &PreventedLock) -> u32 {
         self.sum(|count| count.since > lock.began)
     }
@@ -153,15 +159,15 @@ impl GuessLimit<'_> {
         counting.fold(0, |sum, (_, count)| count.guesses.saturating_add(sum))
     }
 
-    /// Returns the last moment at which the directory would have begun to count anew. Four guesses between each two
-    /// logins lock nobody there, so they must not add up here.
+    /// Returns the last time at which the directory would have reset its failure count. Four guesses between any two
+    /// logins would not lock the account in the directory, so they must not add up here.
     fn restarted_at(&self) -> Tick {
         let lock_ended = self.record.prevented_lock().map(|(_, lock)| self.end_of(&lock));
         let restarts = [lock_ended, self.flushed_at, self.record.last_success(), self.record.counter_reset_at()];
         restarts.into_iter().flatten().max().unwrap_or_default()
     }
 
-    /// Returns the sources that are stopped.
+    /// Returns the sources that are blocked.
     pub fn stop(&self) -> Option<Stop> {
         let (_, lock) = self.lock().filter(|(_, lock)| lock.stops_sources)?;
         let guesses = self.guesses_in(&lock);
@@ -173,13 +179,13 @@ impl GuessLimit<'_> {
         (!sources.is_empty()).then_some(Stop { sources: StoppedSources::Guessing(sources), until: lock.until, guesses })
     }
 
-    /// Returns `None` unless this source is stopped. It does not allocate.
+    /// Returns `None` unless this source is blocked. It does not allocate.
     #[inline]
     pub fn stopped_bind(&self, source: Source) -> Option<StoppedBind> {
         let (at, lock) = self.lock().filter(|(_, lock)| lock.stops_sources)?;
         let guesses = self.guesses_in(&lock);
-        // The new event follows the one that it replaces directly. So two members write the same one, and it cannot
-        // replace the later event of a lock that has ended meanwhile.
+        // The new event is dated immediately after the one that it replaces. So two members write the same event, and
+        // it cannot replace the later event of a prevented lockout that has ended in the meantime.
         let (at, kind, is_known) = if guesses >= self.extra {
             (at, EventKind::PreventedLock(PreventedLock { has_stopped_all: true, ..lock }), lock.has_stopped_all)
         } else {
@@ -190,36 +196,37 @@ impl GuessLimit<'_> {
         Some(StoppedBind { first: (!is_known).then_some(AccountEvent { at: at.next(), kind }) })
     }
 
-    /// Stopping the guesser at half of the allowance keeps the other half from being used. So Alice loses the mail server
-    /// at which he guesses, but not the VPN or the wiki.
+    /// Blocking the attacker's source at half of the guess limit keeps the other half from being used. So the user
+    /// loses access to the attacked mail server, but not to the VPN or the wiki.
     fn is_stopped_alone(&self, guessing: &GuessingSource, guesses: u32) -> bool {
         guesses >= self.extra / 2 && guessing.guesses >= GUESSES_OF_GUESSER
     }
 
-    /// Returns true if this source has guessed, and was stopped until less than `time` ago.
+    /// Returns true if this source has guessed, and was blocked until less than `time` ago.
     pub(super) fn has_stopped_within(&self, source: SourceTag, time: Duration) -> bool {
         let Some((_, lock)) = self.record.prevented_lock() else { return false };
         let Some((_, guessing)) = self.record.guessing_source(&lock, source) else { return false };
         (guessing.was_stopped || lock.has_stopped_all) && self.now < self.end_of(&lock).after(time)
     }
 
-    /// Returns true if this password has been held back during the present lock, so that it is not counted again.
+    /// Returns true if this password has been throttled during the current prevented lockout, so that it is not counted
+    /// again.
     ///
-    /// A change would have ended the lock, so another version only means that a replica is behind. If each switch between
-    /// the two servers counted, a phone with one old password would get its address stopped.
+    /// A change would have ended the prevented lockout, so another version only means that a replica is behind. If each
+    /// switch between the two servers counted, a phone with one old password would get its address blocked.
     pub fn has_held_back(&self, password: PasswordTags) -> bool {
         let Some(((_, lock), held)) = self.lock().zip(self.record.held(password)) else { return false };
         held.at > lock.began && self.record.last_unseen_change() <= Some(held.at)
     }
 
-    /// Returns true if no more passwords may be held back, because the guesser cannot be stopped. The directory then
+    /// Returns true if no more passwords may be throttled, because the attacker cannot be blocked. The directory then
     /// decides, as it does without the proxy.
     pub fn leaves_it_to_directory(&self) -> bool {
         self.lock().is_some_and(|(_, lock)| !lock.stops_sources && self.guesses_in(&lock) >= self.extra / 2)
     }
 
-    /// Returns the event by which all members learn what this read has shown: that the prevented lock is over, or that
-    /// the count begins anew, as after a Kerberos logon. `was_emptied` says whether the directory's counter has
+    /// Returns the event by which all members learn what this read has shown: that the prevented lockout is over, or
+    /// that the guess count restarts, as after a Kerberos logon. `was_emptied` says whether the directory's counter has
     /// gone back to 0, and is `None` if no lockout policy is known.
     pub fn event_of_read(&self, was_emptied: Option<bool>) -> Option<AccountEvent> {
         if let Some((at, lock)) = self.unread_lock() {
@@ -231,12 +238,12 @@ impl GuessLimit<'_> {
         if last_began <= self.restarted_at() {
             return None;
         }
-        // Only a counter that has lost all of its failures was reset. OpenLDAP forgets them one by one, and a guesser
-        // could spread them out to have his count restarted with each.
+        // The failure count was reset only if it has lost all of its failures. OpenLDAP expires them one by one, and an
+        // attacker could spread them out to restart the guess count with each expiry.
         let oldest = self.state.and_then(|state| state.failures_began);
         let has_only_newer = oldest.zip(self.newest_shown()).is_some_and(|(oldest, known)| oldest > known);
         // A change leaves the counter of Active Directory as it is. But if the guesses at the former password went on
-        // counting, the first try of the new one could begin a prevented lock.
+        // counting, the first attempt with the new password could begin a prevented lockout.
         let has_changed = self.state.and_then(|state| state.changed.time()) > self.newest_shown();
         let is_reset = was_emptied? || has_only_newer || has_changed;
         is_reset.then_some(AccountEvent { at: self.now.max(last_began), kind: EventKind::CounterReset })
@@ -257,10 +264,11 @@ impl GuessLimit<'_> {
             count.since > restarted_at && failures.policy.window.is_none_or(|it| self.now < count.since.after(it))
         };
         let count = self.raised_count(guess, restarted_at, counts);
-        // At 389 DS and Samba the failures outlast a lock. The account is open then, and one failure short of the next.
+        // In 389 DS and Samba, the failures outlast a lockout. The account is then not locked, but one failure short of
+        // the next lockout.
         let spent = failures.spent_for_certain().min(failures.policy.max_failures.saturating_sub(1));
         let all_failures = spent.saturating_add(self.sum(counts)).saturating_add(1);
-        // Reaching the threshold is not enough, because one of these passwords may be the owner's new one.
+        // Reaching the threshold is not enough, because one of these passwords may be the user's new password.
         if all_failures <= failures.policy.max_failures {
             return vec![count];
         }
@@ -279,7 +287,7 @@ impl GuessLimit<'_> {
         [count, event].into_iter().chain(self.raised_source(guess.source, &lock, 0)).collect()
     }
 
-    /// Returns this member's count with one more guess. If it no longer `counts`, it begins anew after `restarted_at`.
+    /// Returns this member's count with one more guess. If it no longer `counts`, it restarts after `restarted_at`.
     fn raised_count(&self, guess: Guess, restarted_at: Tick, counts: impl Fn(&GuessCount) -> bool) -> AccountEvent {
         let own = self.record.guess_counts().find(|(_, count)| count.member == guess.member);
         let now = self.now.max(restarted_at.next());
@@ -298,7 +306,7 @@ impl GuessLimit<'_> {
         AccountEvent { at: own.map_or(now, |(at, _)| now.max(at.next())), kind: EventKind::Guesses(count) }
     }
 
-    /// Returns the source with `more` guesses, unless it has enough to be stopped already.
+    /// Returns the source with `more` guesses, unless it has enough guesses to be blocked already.
     fn raised_source(&self, source: Source, lock: &PreventedLock, more: u8) -> Option<AccountEvent> {
         let known = self.record.guessing_source(lock, source.tag());
         let (at, earlier) = known.map_or((lock.began, 0), |(at, guessing)| (at, guessing.guesses));

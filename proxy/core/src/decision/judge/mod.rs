@@ -1,8 +1,8 @@
 //! Decides about one password of one account, in two pure functions.
 //!
-//! [`classify`] says what kind of password it is, from the [`Evidence`]. [`rule`] says whether that kind is sent, from the
-//! account's [`Budget`]. Neither writes anything, so a bind and `explain` can both ask them. Before either looks at the
-//! password, [`GuessLimit`] says whether its source is stopped.
+//! [`classify`] says what kind of password it is, from the [`Evidence`]. [`rule`] says whether that kind is sent, from
+//! the account's [`Budget`]. Neither writes anything, so a bind and `explain` can both ask them. Before either looks at
+//! the password, [`GuessLimit`] says whether its source is blocked.
 
 mod budget;
 mod early_retry;
@@ -28,23 +28,24 @@ use crate::store::record::SourceTag;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PasswordClass {
-    /// The directory has accepted it, and the password has not been changed since.
+    /// The directory has accepted the password, and it has not been changed since.
     Good,
-    /// The directory has accepted it, and no change of the password is certain since. The entry may only have got a new
-    /// telephone number, at a directory that shows all writes alike.
+    /// The directory has accepted the password, and it is not certain that it was changed since. In a directory that
+    /// shows all writes alike, the entry may only have a new telephone number.
     ProbablyGood,
-    /// The directory has refused it, and nothing has happened since that could have made it right.
+    /// The directory has rejected the password, and nothing has happened since that could have made it correct.
     Wrong,
-    /// Most likely an old password that is stored in a device: it was good before a change, or it has failed and keeps coming.
+    /// Most likely an old password that is stored in a device: it was known-good before a change, or it has failed and
+    /// keeps being sent.
     Stale,
-    /// Nothing speaks for it or against it. It may be the owner's new password, a typing error or a guess.
+    /// Nothing is known about the password. It may be the user's new password, a typo, or a guess.
     New,
 }
 
 /// What protects an account from being locked.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Guard<'a> {
-    /// No policy is known that would lock it, or the limit on guessing leaves that to the directory.
+    /// No known policy would lock the account, or the guess limit leaves the decision to the directory.
     NoLockout,
     /// `directory` without `softLockout`, which only limits the second chances of passwords that have failed.
     Retries(Budget<'a>),
@@ -84,11 +85,11 @@ pub enum Reason {
     NoAccount,
     /// One more failure would lock the account.
     WouldLock,
-    /// The password is new, and the proxy has itself forwarded a whole budget of failures.
+    /// The password is unknown, and the proxy has itself forwarded a whole budget of failures.
     BudgetSpent,
-    /// The password is new, and gets the attempt that is kept for the owner when it is sent again after a pause.
+    /// The password is unknown. It gets the attempt that is kept for the user when it is sent again after a pause.
     NotRepeated,
-    /// The password is stale, and its failure would leave no attempt for a new one.
+    /// The password is stale, and its failure would leave no attempt for an unknown password.
     WouldLeaveNoAttempt,
 }
 
@@ -100,8 +101,9 @@ pub(super) fn classify(evidence: &Evidence<'_>) -> PasswordClass {
     } else if evidence.may_still_be_good() {
         PasswordClass::ProbablyGood
     } else if evidence.has_succeeded_before() || evidence.is_stale_without_success() {
-        // Alice's password is changed, and her phone goes on sending the one that worked until then. The proxy cannot tell
-        // that from a job that sets the same password again, so her right password is stale after such a job, too.
+        // After a password change, a phone keeps sending the password that worked until then. The proxy cannot
+        // distinguish that from a job that sets the same password again, so the correct password is stale after such a
+        // job too.
         PasswordClass::Stale
     } else {
         PasswordClass::New
@@ -122,31 +124,34 @@ pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: Source
             send_if(budget.allows_retry(), Reason::WouldLeaveNoAttempt)
         }
         (_, Guard::Retries(_)) => Ruling::Send,
-        // `Free` means that an attempt is left for the owner even if this one fails. With a budget of 3, that is so at 0 and 1
-        // failures. After a change it is so at 2 as well, or the phone's old password and one typing error would cost her a
-        // second try. The attempt that is left must not be one whose failure locks, so a threshold of 3 is free only at 0.
+        // `Free` means that an attempt is left for the user even if this one fails. With a budget of 3, that is the
+        // case at 0 and 1 failures. After a change it is also the case at 2, or a phone's old password and one typo
+        // would cost the user a second try. The remaining attempt must not be one whose failure locks the account, so a
+        // threshold of 3 is free only at 0.
         (_, Guard::SoftLockout(budget)) if budget.left() == AttemptsLeft::Free => Ruling::Send,
-        // This is most likely Alice's right password, and only her telephone number has changed, so it may use the
-        // reserve. But if it was changed after all, its failure must not be the one that locks.
+        // This is most likely the correct password, and only an attribute such as the telephone number has changed, so
+        // it may use the reserve. But if the password was changed after all, its failure must not lock the account.
         (PasswordClass::ProbablyGood, Guard::SoftLockout(budget)) => send_if(!budget.would_lock(), Reason::WouldLock),
         (PasswordClass::Stale, Guard::SoftLockout(budget)) if budget.would_lock() => Ruling::Refuse(Reason::WouldLock),
-        // A phone polls every minute. If it could take the last attempt, the owner would never get it. But a job may have set
-        // her password again, which makes the right one stale, so the help desk can grant an attempt with a flush.
+        // A phone polls every minute. If it could take the last attempt, the user would never get it. But a job may
+        // have set the same password again, which makes the correct one stale, so the help desk can grant an attempt
+        // with a flush.
         (PasswordClass::Stale, Guard::SoftLockout(budget)) => send_if(
             budget.is_stale_freed_by_flush(password) && !evidence.has_failed_since_change(),
             Reason::WouldLeaveNoAttempt,
         ),
         (PasswordClass::New, Guard::SoftLockout(budget)) => match budget.left() {
-            // An attacker sends another password each time, and the owner types hers again, a second or more later. So the last
-            // attempt goes to a password that is repeated, or to an address from which no other new one has failed.
+            // An attacker sends a different password each time, whereas the user retypes the same one, a second or more
+            // later. So the last attempt goes to a repeated password, or to an address from which no other unknown
+            // password has failed.
             AttemptsLeft::Free | AttemptsLeft::OneForOwner => send_if(
                 budget.is_repeated(password) || !budget.is_source_guessing(source, password),
                 Reason::NotRepeated,
             ),
             _ if budget.would_lock() => Ruling::Refuse(Reason::WouldLock),
-            // A mapped drive has used up the budget by NTLM, or an attacker has before the proxies restarted. Directly, the
-            // owner's login would now reset the counter, so she gets an attempt. Her first try looks like a guess, and her
-            // second does not.
+            // The budget was used up outside the proxy, such as by a mapped drive with NTLM, or by an attacker before
+            // the proxies restarted. Without the proxy, the user's login would now reset the failure count, so the user
+            // gets an attempt. The first try looks like a guess, but the second does not.
             AttemptsLeft::SpentElsewhere => send_if(budget.is_repeated(password), Reason::NotRepeated),
             AttemptsLeft::SpentByProxy => Ruling::Refuse(Reason::BudgetSpent),
         },

@@ -1,4 +1,4 @@
-//! Asks the judge what would become of a failure in the negative cache if its password came again, for `explain`.
+//! Predicts the judge's ruling if the password of a cached failure were sent again, for `explain`.
 
 use std::time::Duration;
 
@@ -24,12 +24,12 @@ pub struct CachedAttempt {
     pub hits: u32,
 }
 
-/// What the next bind with a password would meet.
+/// The predicted result of the next bind with a password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NextTry {
     Forwarded,
     Refused,
-    /// It depends on the client's address, on the server, or on something that this member does not know.
+    /// The result depends on the client's address, on the server, or on something that this member does not know.
     Uncertain,
 }
 
@@ -39,14 +39,15 @@ impl NextTry {
         possible.into_iter().reduce(|one, other| if one == other { one } else { Self::Uncertain })
     }
 
-    /// For a proxy that reads no accounts.
+    /// Predicts the result from the TTL alone, for a proxy that reads no accounts.
     pub fn by_ttl(cached: &CachedAttempt) -> Self {
         if cached.is_live { Self::Refused } else { Self::Forwarded }
     }
 }
 
 impl AccountView<'_> {
-    /// Goes the way of a bind: the limit on guessing, the cache, and then the judge. `reread_after` is `checkSeconds`.
+    /// Follows the same steps as a bind: the guess limit, the cache, and then the judge. `reread_after` is
+    /// `checkSeconds`.
     pub fn next_try(&self, cached: &CachedAttempt, reread_after: Duration) -> NextTry {
         match (self.stop().map(|stop| stop.sources), self.next_try_unless_stopped(cached, reread_after)) {
             (Some(StoppedSources::All), _) | (_, NextTry::Refused) => NextTry::Refused,
@@ -73,7 +74,8 @@ impl AccountView<'_> {
             (Some(failure), Some(current)) => decide::repeated(&failure, current),
             // The bind's own read may succeed, although this one has not.
             (Some(_), None) => return NextTry::Uncertain,
-            // A failure that lasts only for `firstTTLSeconds` is not retried early, and `cached` does not tell which it is.
+            // A failure that lasts only for `firstTTLSeconds` is not retried early, and `cached` does not show whether
+            // this is such a failure.
             (None, _) if cached.is_live && self.may_be_reset_since(sent_at) => return NextTry::Uncertain,
             (None, _) if cached.is_live => RetryDecision::Refuse,
             (None, _) => RetryDecision::Retry,
@@ -96,7 +98,8 @@ impl AccountView<'_> {
             }
         };
         match NextTry::of_all(self.candidates(sent_at).into_iter().map(judged)) {
-            // Alice's new password was set a moment ago. A member goes on refusing it until it reads her account again.
+            // The user's new password was set a moment ago. A member keeps rejecting it until it reads the account
+            // again.
             Some(NextTry::Forwarded) if failure.is_some() && self.has_changed_within(reread_after) => {
                 NextTry::Uncertain
             }

@@ -1,4 +1,5 @@
-//! Works out how many failures count for an account: those of its counter, and those that the counter cannot show yet.
+//! Computes how many failures count for an account: those in the directory's failure count, and those that it cannot
+//! show yet.
 
 use std::time::Duration;
 
@@ -7,9 +8,10 @@ use crate::account::{AccountState, DirectoryTime, LockoutPolicy, PasswordChange,
 use crate::store::record::{FailedAttempt, Record, ServerTags};
 use crate::time::Tick;
 
-/// The time for which a failure may be on its way to the counter that is read: from another server, ...
+/// The time that a failure at another server may take to appear in the failure count that is read.
 const REPLICATION_DELAY: Duration = Duration::from_secs(60);
-/// ... and from the provider of an OpenLDAP consumer, which does not count by itself.
+/// The time that a failure may take to come back from the provider to an OpenLDAP consumer, which does not count
+/// failures itself.
 const CONSUMER_DELAY: Duration = Duration::from_secs(300);
 
 /// The failures of one account, as one server shows them at one moment.
@@ -31,14 +33,16 @@ impl FailureCount<'_> {
         self.by_record(|_| true).max(self.counter().unwrap_or(0))
     }
 
-    /// Like [`Self::spent`], but without the failures that may only have outlasted the last login at a provider. Holding
-    /// passwords back for them costs little, but Alice must not be stopped for failures that her login has cleared.
+    /// Like [`Self::spent`], but without the failures that may merely have survived the last login at a provider.
+    /// Throttling passwords because of those costs little, but a user must not be blocked for failures that a login has
+    /// cleared.
     pub(super) fn spent_for_certain(&self) -> u32 {
         let before_login = self.by_record(|at| self.record.last_success() > Some(at));
         self.by_record(|_| true).saturating_sub(before_login).max(self.counter().unwrap_or(0))
     }
 
-    /// Returns the count after the recorded failures of these times that the counter may lack.
+    /// Returns the failure count including the recorded failures, from the selected times, that the directory's count
+    /// may lack.
     fn by_record(&self, is_meant: impl Fn(Tick) -> bool) -> u32 {
         let counts_per_server = self.state.is_some_and(|state| state.directory.counts_per_server());
         let mut spent = 0_u32;
@@ -56,9 +60,9 @@ impl FailureCount<'_> {
         spent
     }
 
-    /// Returns how many of the failures that count the members have forwarded themselves. Only these use up the owner's
-    /// attempt: if a mapped drive has failed three times by NTLM, Alice must still get in, as she would without the
-    /// proxy.
+    /// Returns how many of the counted failures the members have forwarded themselves. Only these use up the user's
+    /// attempt: if a mapped drive has failed three times with NTLM, the user must still be able to log in, just as
+    /// without the proxy.
     pub(super) fn forwarded(&self) -> u32 {
         let counting = self.record.failures().filter(|(at, failed)| !self.has_ended(*at, failed));
         // A failure with a lower number than the one before shows that the counter was reset in between.
@@ -67,7 +71,7 @@ impl FailureCount<'_> {
         if self.counter().is_some() { forwarded } else { self.spent() }
     }
 
-    /// Returns true if a failure counts that no counter has shown.
+    /// Returns true if a counted failure has not appeared in any server's failure count.
     pub(super) fn has_unshown_failure(&self) -> bool {
         let mut unshown = self.record.failures().filter(|(_, failed)| failed.shown_by.is_none());
         unshown.any(|(at, failed)| !self.has_ended(at, &failed) && self.may_be_missing(at, &failed))
@@ -125,7 +129,7 @@ impl FailureCount<'_> {
     }
 
     /// Returns true if the counter that was read may lack this failure, so that the members must count it themselves.
-    /// Otherwise the counter is believed, because only it shows that the help desk has unlocked the account.
+    /// Otherwise the counter is trusted, because only it shows that the help desk has unlocked the account.
     fn may_be_missing(&self, at: Tick, failed: &FailedAttempt) -> bool {
         let Some(state) = self.state.filter(|state| state.failures.is_some()) else { return true };
         let age = self.now.since(at);
@@ -134,12 +138,13 @@ impl FailureCount<'_> {
         let is_behind = self.last_shown().is_some_and(|last| last.after(TIMESTAMP_ROUNDING) < at);
         match failed.shown_by {
             Some(_) if state.directory.lists_failures() && is_behind => true,
-            // This server has shown it before, so a counter that lacks it now was reset.
+            // This server has shown the failure before, so a count that lacks it now was reset.
             Some(server) if self.server.has(server) => false,
-            // Another server has shown it. Replication takes a while, and `badPwdCount` is never replicated.
+            // Another server has shown the failure. Replication takes a while, and `badPwdCount` is never replicated.
             Some(_) => state.directory.counts_per_server() || age < REPLICATION_DELAY,
             None if self.may_be_at_provider(failed) => age < CONSUMER_DELAY,
-            // No server has shown it. A plugin may be about to count it; after that, it was not counted.
+            // No server has shown the failure. A plugin may be about to count it; after the settling time, it was
+            // evidently not counted.
             None => age < SETTLING_TIME,
         }
     }

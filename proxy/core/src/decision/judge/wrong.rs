@@ -1,4 +1,4 @@
-//! Decides by the record of an account whether a password that has failed is still wrong.
+//! Decides from the record of an account whether a password that has failed is still known-bad.
 
 use super::evidence::Evidence;
 use crate::account::decide::{self, CurrentVersion, RememberedFailure, SETTLING_TIME};
@@ -6,15 +6,15 @@ use crate::account::{AccountState, PasswordVersion};
 use crate::store::record::{FailedAttempt, Record, Validity};
 use crate::time::Tick;
 
-/// A failure that holds under every name of its account.
+/// A failure that applies to every name of its account.
 pub(in crate::decision) struct ValidFailure {
     pub failure: (Tick, FailedAttempt),
-    /// The version under which a name may remember it.
+    /// The password version under which the failure may be cached for a name.
     pub version: Option<PasswordVersion>,
 }
 
 impl Evidence<'_> {
-    /// Returns the failure that makes the password wrong, whichever of the account's names it came with.
+    /// Returns the failure that makes the password known-bad, whichever of the account's names it came with.
     pub fn valid_failure(&self) -> Option<ValidFailure> {
         let (&Self { record, password, forgotten_at, now, .. }, state) = (self, self.state?);
         let current = state.password_version;
@@ -29,8 +29,8 @@ impl Evidence<'_> {
             Validity::Settling if !has_settled(record, state, failure) => None,
             Validity::Settling | Validity::UntilChange => Some(current),
         };
-        // The failure of a former password holds for as long as the change is settling, even if its TTL is over. Only
-        // then can we tell whether there was a second change.
+        // The failure of a former password stays valid for as long as the change is settling, even if its TTL is over.
+        // Only then can we tell whether there was a second change.
         let is_live = now < failed.until || (version.is_none() && decide::is_settling(state));
         let password_version = version.unwrap_or(decide::for_ttl(current));
         let remembered = RememberedFailure { password_version, is_live, age: now.since(at) };
@@ -41,9 +41,9 @@ impl Evidence<'_> {
 
 /// Returns true once it is clear that there was no second change in the same second as the last one.
 ///
-/// Alice's former password has failed just after a change. A second change could have set it again without showing, and
-/// the right password would then be refused for a day. But that change would have cleared the counter, and no other
-/// password would have succeeded since. Either sign rules it out.
+/// Suppose the former password failed just after a change. A second change could have set it again invisibly, and the
+/// correct password would then be rejected for a day. But that change would have cleared the failure count, and no
+/// other password would have succeeded since. So an uncleared count, or a success with another password, rules it out.
 fn has_settled(record: &Record, state: &AccountState, failure @ (failed_at, _): (Tick, FailedAttempt)) -> bool {
     !decide::is_settling(state)
         && (count_rules_out_change(record, state, failure)

@@ -17,10 +17,10 @@ use self::pace::{LoginCounter, LoginTimes};
 use crate::store::record::RecordKey;
 use crate::time::ProcessTick;
 
-/// The longest wait that is planned for a good password. If the queue would take longer, it is sent as a burst: a
+/// The longest wait that is planned for a known-good password. If the queue would take longer, it is sent as a burst: a
 /// service that logs in 100 times a second would otherwise be far slower through the proxy than without it.
 const MAX_PLANNED_WAIT: Duration = Duration::from_millis(150);
-/// For how long after a success logins that arrive may still be sent in a burst. A browser's twenty requests are
+/// How long after a success newly arriving logins may still be sent in a burst. A browser's twenty requests are
 /// identical binds, so nineteen wait for the first one in the store, and reach this queue only just after it has
 /// succeeded.
 const SUCCESS_VOUCHES_FOR: Duration = Duration::from_millis(50);
@@ -29,9 +29,9 @@ const SUCCESS_VOUCHES_FOR: Duration = Duration::from_millis(50);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Slots {
     pub account: RecordKey,
-    /// The limit: the bind gets a slot when fewer than so many are taken, and no other bind has waited longer.
+    /// The limit: the bind gets a slot when fewer than this number are taken, and no other bind has waited longer.
     pub count: u32,
-    /// Only such a bind may be sent in a burst.
+    /// Only a bind with a known-good password may be sent in a burst.
     pub is_for_good_password: bool,
 }
 
@@ -40,13 +40,13 @@ pub enum SlotResult {
     /// No other bind of the account had a slot.
     Alone,
     AmongOthers,
-    /// It is sent beyond the limit, in a burst with all others that were waiting when a login succeeded.
+    /// The bind is sent beyond the limit, in a burst with all other binds that were waiting when a login succeeded.
     Together,
-    /// None became free in time.
+    /// No slot became free in time.
     Missed,
 }
 
-/// Stands for a bind while it waits.
+/// Represents a bind while it waits for a slot.
 pub trait SlotWaiter {
     fn has_given_up(&self) -> bool;
 }
@@ -63,7 +63,7 @@ pub struct LoginQueue<W> {
 struct Waiting<W> {
     waiter: W,
     slots: Slots,
-    /// How many logins it waits for, one after the other, as seen when it arrived.
+    /// How many consecutive logins the bind has to wait for, as estimated when it arrived.
     rounds: u32,
 }
 
@@ -133,16 +133,16 @@ impl<W: SlotWaiter> LoginQueue<W> {
         self.waiting.pop_front().map(|first| first.waiter)
     }
 
-    /// Takes slots beyond the limit for all that wait, if a login has just succeeded and they would wait too long.
+    /// Takes slots beyond the limit for all waiting binds, if a login has just succeeded and they would wait too long.
     pub fn take_burst(&mut self, now: ProcessTick) -> Option<Vec<W>> {
         let last = self.waiting.back()?;
         self.succeeded_at.filter(|at| now.since(*at) <= SUCCESS_VOUCHES_FOR)?;
-        // The usual speed decides, not the time that has really passed. A directory may pause just because it writes the new
-        // password, and that is the worst moment for a burst.
+        // Decide by the usual login time, not by the time that has actually passed. A directory may pause precisely
+        // because it is writing the new password, and that is the worst moment for a burst.
         self.times.usual().filter(|usual| usual.saturating_mul(last.rounds) > MAX_PLANNED_WAIT)?;
         self.waiting.retain(|waiting| !waiting.waiter.has_given_up());
-        // After a change, a password that is not good waits here until the logins with the former one have ended. A
-        // burst would send it together with them, and their failures would add up.
+        // After a change, a password that is not known-good waits here until the logins with the former password have
+        // ended. A burst would send it together with them, and their failures would add up.
         if self.waiting.iter().any(|waiting| !waiting.slots.is_for_good_password) {
             return None;
         }
@@ -158,12 +158,12 @@ impl<W: SlotWaiter> LoginQueue<W> {
         self.counter.rate(now)
     }
 
-    /// Returns true if nothing would be lost with this queue.
+    /// Returns true if the queue can be dropped without losing any state.
     pub fn is_idle(&self, now: ProcessTick) -> bool {
         self.in_flight == 0 && self.counter.has_lapsed(now)
     }
 
-    /// Returns what the bind asks for that has waited longest and not given up.
+    /// Returns the slot request of the longest-waiting bind that has not given up.
     fn first_waiting(&mut self) -> Option<Slots> {
         while self.waiting.front()?.waiter.has_given_up() {
             self.waiting.pop_front();

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use crate::time::ProcessTick;
 
-/// Enough that the logins which meet a pause of the directory do not change the usual time.
+/// Enough samples that the few logins delayed by a pause of the directory do not change the usual time.
 const LOGIN_TIME_SAMPLES: usize = 15;
-/// An account is busy after so many seconds in a row, each with [`BUSY_LOGINS_PER_SECOND`]. A person who opens a page
-/// causes a burst of logins too, but not one in every second.
+/// An account is busy after this many consecutive seconds, each with [`BUSY_LOGINS_PER_SECOND`]. A person who opens a
+/// page causes a burst of logins too, but not one in every second.
 const BUSY_SECONDS: u32 = 10;
 const BUSY_LOGINS_PER_SECOND: u32 = 3;
 
@@ -19,7 +19,7 @@ pub enum LoginRate {
     Busy,
 }
 
-/// The times of the last logins.
+/// The durations of the most recent logins.
 #[derive(Debug, Default)]
 pub(super) struct LoginTimes {
     milliseconds: [u16; LOGIN_TIME_SAMPLES],
@@ -32,10 +32,10 @@ impl LoginTimes {
         self.noted = self.noted.wrapping_add(1);
     }
 
-    /// Returns the time within which the fastest fifth was answered.
+    /// Returns the time within which the fastest fifth of the logins was answered.
     ///
-    /// On a busy machine, half of the logins may wait for the processor although the directory is near. By the median, fifty
-    /// clients would then be sent in bursts, and a change of their password would lock the account.
+    /// On a busy machine, half of the logins may wait for the processor although the directory is near. If the median
+    /// were used, fifty clients would then be sent in bursts, and a change of their password would lock the account.
     pub(super) fn usual(&self) -> Option<Duration> {
         let (mut times, count) = (self.milliseconds, self.noted.min(LOGIN_TIME_SAMPLES));
         times[..count].sort_unstable();
@@ -49,7 +49,7 @@ pub(super) struct LoginCounter {
     /// The second of the last login.
     second: u64,
     logins: u32,
-    /// The seconds in a row, directly before that one, that had several logins.
+    /// The number of consecutive seconds with several logins, immediately before the second of the last login.
     busy_seconds: u32,
 }
 
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn the_count_is_needed_until_a_whole_second_has_had_no_login() {
+    fn the_login_count_lapses_after_a_whole_second_without_a_login() {
         let has_lapsed = [100_500, 101_999, 102_000].map(|now| counter_after(&[1]).has_lapsed(ProcessTick(now)));
         assert_eq!(has_lapsed, [false, false, true]);
     }

@@ -22,7 +22,7 @@ fn good(count: u32) -> Slots {
     Slots { account: RecordKey::Account(AccountId([1; 16])), count, is_for_good_password: true }
 }
 
-/// All of `count` slots are taken, and so many more logins wait.
+/// Returns a queue in which all `count` slots are taken, and the given number of further logins wait.
 fn full_queue(count: u32, waiting: usize) -> LoginQueue<Client> {
     let mut queue = LoginQueue::default();
     (0..count).for_each(|_| assert!(queue.try_take(good(count)).is_some()));
@@ -40,7 +40,7 @@ fn burst(queue: &mut LoginQueue<Client>, now: ProcessTick) -> usize {
 }
 
 #[test]
-fn binds_get_their_slots_in_order_and_each_by_its_own_count() {
+fn binds_get_slots_in_arrival_order_and_each_under_its_own_limit() {
     let mut queue = LoginQueue::default();
     assert_eq!(
         [3, 3, 2].map(|count| queue.try_take(good(count))),
@@ -71,7 +71,7 @@ fn a_bind_that_has_given_up_gets_no_slot() {
 }
 
 #[test]
-fn a_success_sends_all_that_wait_if_the_last_would_wait_more_than_150_ms() {
+fn a_success_releases_all_waiting_binds_if_the_last_would_wait_more_than_150_ms() {
     for (count, waiting, usual, sent) in
         [(3, 17, 100, 17), (3, 3, 100, 0), (3, 4, 100, 4), (1, 3, 50, 0), (1, 3, 51, 3), (3, 47, 3, 0), (3, 1, 400, 1)]
     {
@@ -102,7 +102,7 @@ fn a_success_allows_a_burst_only_for_50_ms() {
 }
 
 #[test]
-fn neither_a_pause_of_the_directory_nor_a_burst_changes_the_usual_speed() {
+fn neither_a_directory_pause_nor_a_burst_changes_the_usual_login_time() {
     let mut queue = full_queue(3, 47);
     (0..15).for_each(|_| queue.note_success(success_after(3)));
     (0..3).for_each(|_| queue.note_success(success_after(2_000)));
@@ -111,7 +111,7 @@ fn neither_a_pause_of_the_directory_nor_a_burst_changes_the_usual_speed() {
 }
 
 #[test]
-fn after_a_refusal_only_a_login_that_was_sent_later_starts_a_burst() {
+fn after_a_rejection_only_a_login_sent_later_can_start_a_burst() {
     let mut queue = full_queue(3, 17);
     queue.note_success(success_after(100));
     queue.note_refusal(ProcessTick(NOW.0 - 100));
@@ -124,7 +124,7 @@ fn after_a_refusal_only_a_login_that_was_sent_later_starts_a_burst() {
 }
 
 #[test]
-fn there_is_no_burst_while_a_password_waits_that_is_not_good() {
+fn no_burst_starts_while_a_password_that_is_not_known_good_is_waiting() {
     let mut queue = full_queue(3, 10);
     queue.push(Client::default(), Slots { is_for_good_password: false, ..good(1) });
     queue.push(Client::default(), good(3));
@@ -143,7 +143,7 @@ fn a_queue_is_kept_while_a_login_is_in_flight_or_counts_towards_the_rate() {
 }
 
 #[test]
-fn successes_make_an_account_busy() {
+fn frequent_successful_logins_mark_an_account_as_busy() {
     let mut queue = full_queue(1, 0);
     for now in (0..100).map(|login| ProcessTick(NOW.0 + 100 * login)) {
         assert_eq!(queue.rate(now), LoginRate::Quiet);

@@ -1,4 +1,4 @@
-//! Which password is sent.
+//! Tests of which passwords the failure budget allows to be forwarded.
 
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
@@ -9,13 +9,13 @@ use crate::decision::judge::Ruling;
 const GUESSER: u8 = 1;
 const OWNER: u8 = 2;
 
-/// Presents a password so many times, from the owner's source.
+/// Sends a password the given number of times, from the user's source.
 fn device(site: &mut Site, password: &str, times: u32) {
     (0..times).for_each(|_| _ = site.sends(OWNER, password));
 }
 
 #[test]
-fn guesses_from_one_source_leave_the_last_attempt_at_every_threshold() {
+fn guesses_from_one_source_never_use_the_last_attempt_at_any_threshold() {
     let thresholds = [1, 2, 3, 4, 5, 10];
     let sent =
         thresholds.map(|threshold| Site { counts: threshold > 1, ..Site::soft(OpenLdap, threshold) }.guesses(GUESSER));
@@ -24,7 +24,7 @@ fn guesses_from_one_source_leave_the_last_attempt_at_every_threshold() {
 }
 
 #[test]
-fn the_last_attempt_goes_to_another_source_or_to_a_password_that_comes_again() {
+fn the_last_attempt_goes_to_another_source_or_to_a_repeated_password() {
     for threshold in [3, 5] {
         let mut site = Site::soft(OpenLdap, threshold);
         site.guesses(GUESSER);
@@ -39,7 +39,7 @@ fn the_last_attempt_goes_to_another_source_or_to_a_password_that_comes_again() {
 }
 
 #[test]
-fn a_source_is_failing_until_a_success_and_while_its_guesses_are_held_back() {
+fn a_source_counts_as_guessing_until_a_success_and_while_its_guesses_are_throttled() {
     let after = |happen: fn(&mut Site), seconds| {
         let mut site = Site::soft(FreeIpa, 5);
         site.guesses(GUESSER);
@@ -59,7 +59,7 @@ fn a_source_is_failing_until_a_success_and_while_its_guesses_are_held_back() {
 }
 
 #[test]
-fn a_flush_gives_the_owner_one_attempt_that_cannot_lock() {
+fn a_flush_grants_the_user_one_attempt_that_cannot_lock_the_account() {
     let mut site = Site::soft(OpenLdap, 6);
     site.guesses(GUESSER);
     assert!(site.sends(OWNER, "one"));
@@ -72,7 +72,7 @@ fn a_flush_gives_the_owner_one_attempt_that_cannot_lock() {
 }
 
 #[test]
-fn the_attempt_of_a_flush_ends_with_a_success_or_after_ten_minutes() {
+fn the_attempt_granted_by_a_flush_expires_after_a_success_or_ten_minutes() {
     for (seconds, logs_in, sent) in [(590.0, false, 4), (610.0, false, 3), (1.0, true, 3)] {
         let mut site = Site::soft(OpenLdap, 5);
         site.set_policy(|policy| policy.lockout = None);
@@ -89,7 +89,7 @@ fn the_attempt_of_a_flush_ends_with_a_success_or_after_ten_minutes() {
 }
 
 #[test]
-fn a_password_that_was_held_back_needs_no_pause_after_a_flush() {
+fn a_throttled_password_can_be_retried_without_a_pause_after_a_flush() {
     let mut site = Site::soft(OpenLdap, 5);
     site.guesses(GUESSER);
     device(&mut site, "typing error", 1);
@@ -99,7 +99,7 @@ fn a_password_that_was_held_back_needs_no_pause_after_a_flush() {
 }
 
 #[test]
-fn a_change_gives_one_attempt_until_somebody_has_logged_in() {
+fn a_password_change_grants_one_extra_attempt_until_the_next_login() {
     for kind in [OpenLdap, ActiveDirectory] {
         let mut site = Site::soft(kind, 6);
         site.protection.soft_lockout.as_mut().unwrap().reserve = 3;
@@ -115,7 +115,7 @@ fn a_change_gives_one_attempt_until_somebody_has_logged_in() {
 }
 
 #[test]
-fn a_change_that_follows_failures_elsewhere_gives_its_attempt_too() {
+fn a_password_change_grants_an_attempt_even_after_failures_that_bypassed_the_proxy() {
     let mut site = Site::soft(ActiveDirectory, 5);
     site.fail_elsewhere(3);
     site.change("new");
@@ -127,7 +127,7 @@ fn a_change_that_follows_failures_elsewhere_gives_its_attempt_too() {
 }
 
 #[test]
-fn holding_back_ends_when_a_lock_would_have_ended() {
+fn throttling_ends_when_a_lockout_would_have_ended() {
     let mut site = Site::soft(OpenLdap, 5);
     site.guesses(GUESSER);
     assert!(site.sends(OWNER, "one"));
@@ -140,7 +140,7 @@ fn holding_back_ends_when_a_lock_would_have_ended() {
 }
 
 #[test]
-fn where_locks_do_not_end_only_the_kept_attempt_becomes_free() {
+fn with_permanent_lockouts_only_the_reserved_attempt_is_released_over_time() {
     let mut site = Site::soft(OpenLdap, 5);
     site.set_policy(|policy| policy.lockout = None);
     site.guesses(GUESSER);
@@ -149,7 +149,7 @@ fn where_locks_do_not_end_only_the_kept_attempt_becomes_free() {
 }
 
 #[test]
-fn a_short_lock_shortens_the_time_after_which_guessing_is_over() {
+fn a_short_lockout_duration_shortens_how_long_a_source_counts_as_guessing() {
     let mut site = Site::soft(OpenLdap, 5);
     site.set_policy(|policy| policy.lockout = Some(std::time::Duration::from_secs(4)));
     site.guesses(GUESSER);
@@ -158,7 +158,7 @@ fn a_short_lock_shortens_the_time_after_which_guessing_is_over() {
 }
 
 #[test]
-fn the_hold_counts_from_the_last_failure_with_a_known_time_or_else_from_its_beginning() {
+fn throttling_is_timed_from_the_last_dated_failure_or_else_from_its_own_start() {
     for (is_ours, is_dated, left) in [(true, false, 100.0), (false, true, 100.0), (false, false, 600.0)] {
         let mut site = Site::soft(DirectoryServer389, 5);
         assert!(!is_ours || site.sends(GUESSER, "one"));
@@ -171,7 +171,7 @@ fn the_hold_counts_from_the_last_failure_with_a_known_time_or_else_from_its_begi
 }
 
 #[test]
-fn a_hold_without_a_known_time_begins_anew_when_the_counter_has_risen() {
+fn without_failure_times_the_throttling_period_restarts_when_the_failure_count_rises() {
     let mut site = Site::soft(DirectoryServer389, 8);
     site.protection.soft_lockout.as_mut().unwrap().reserve = 3;
     let sent = [(0.0, 5), (500.0, 6), (590.0, 6), (11.0, 6)].map(|(seconds, failures)| {
@@ -183,7 +183,7 @@ fn a_hold_without_a_known_time_begins_anew_when_the_counter_has_risen() {
 }
 
 #[test]
-fn a_failure_is_harmless_during_a_lock_and_once_after_it() {
+fn passwords_are_not_throttled_during_a_lockout_or_for_one_failure_after_it() {
     let mut site = Site::soft(DirectoryServer389, 5);
     site.fail_elsewhere(5);
     site.state.lock = Lock::Permanent;
@@ -197,7 +197,7 @@ fn a_failure_is_harmless_during_a_lock_and_once_after_it() {
 }
 
 #[test]
-fn without_a_counter_only_a_flush_after_the_last_failure_may_risk_a_lock() {
+fn with_a_hidden_failure_count_only_a_flush_after_the_last_failure_may_risk_a_lockout() {
     let mut site = Site::soft(OpenLdap, 2);
     site.state.failures = None;
     site.sends(OWNER, "right");
@@ -210,8 +210,9 @@ fn without_a_counter_only_a_flush_after_the_last_failure_may_risk_a_lock() {
 }
 
 #[test]
-fn a_password_that_came_as_often_as_the_threshold_is_stale_after_a_change() {
-    // With no failures elsewhere it fails and is then refused from the cache; with three it is held back.
+fn a_password_sent_as_often_as_the_threshold_is_stale_after_a_change() {
+    // If no failures bypassed the proxy, the password fails and is then rejected from the cache; with three such
+    // failures, it is throttled.
     for (elsewhere, times, is_sent) in [(0, 4, true), (0, 5, false), (3, 4, true), (3, 5, false)] {
         let mut site = Site::soft(FreeIpa, 5);
         site.fail_elsewhere(elsewhere);
@@ -223,7 +224,7 @@ fn a_password_that_came_as_often_as_the_threshold_is_stale_after_a_change() {
 }
 
 #[test]
-fn a_password_that_failed_and_came_as_often_as_the_threshold_is_stale_after_a_flush() {
+fn a_failed_password_sent_as_often_as_the_threshold_is_stale_after_a_flush() {
     for (pause, times, is_sent) in [(0.0, 4, true), (0.0, 5, false), (3.0, 4, true), (3.0, 5, false)] {
         let mut site = Site::soft(OpenLdap, 5);
         (0..times).for_each(|_| (device(&mut site, "tried", 1), site.wait(pause)).1);
@@ -235,7 +236,7 @@ fn a_password_that_failed_and_came_as_often_as_the_threshold_is_stale_after_a_fl
 }
 
 #[test]
-fn stale_devices_leave_an_attempt_to_a_new_password_from_their_own_source() {
+fn stale_passwords_leave_an_attempt_for_an_unknown_password_from_the_same_source() {
     for (kind, threshold, failures) in [(OpenLdap, 3, 1), (OpenLdap, 5, 3), (FreeIpa, 5, 3)] {
         let mut site = Site::soft(kind, threshold);
         let devices = |site: &mut Site| (0..6).for_each(|number| device(site, &format!("device {number}"), threshold));
@@ -247,7 +248,7 @@ fn stale_devices_leave_an_attempt_to_a_new_password_from_their_own_source() {
 }
 
 #[test]
-fn the_former_password_is_stale_unless_it_may_still_be_right() {
+fn the_former_password_is_stale_unless_it_may_still_be_correct() {
     let entry = |site: &mut Site| site.state.changed = PasswordChange::Entry(site.state.changed.time().unwrap());
     for (is_any_write, logs_in, failures, is_sent) in [
         (false, false, 2, true),
@@ -272,7 +273,7 @@ fn the_former_password_is_stale_unless_it_may_still_be_right() {
 }
 
 #[test]
-fn without_the_soft_lockout_only_a_stale_password_that_has_failed_is_held_back() {
+fn without_soft_lockout_only_a_stale_password_that_has_failed_is_throttled() {
     for (times, failures, is_flushed, is_sent) in
         [(5, 2, false, true), (5, 3, false, false), (1, 4, false, true), (5, 4, true, true)]
     {
@@ -294,7 +295,7 @@ fn without_the_soft_lockout_only_a_stale_password_that_has_failed_is_held_back()
 }
 
 #[test]
-fn the_logins_in_flight_at_a_change_do_not_use_its_attempt() {
+fn logins_in_flight_during_a_password_change_do_not_use_up_its_extra_attempt() {
     let mut site = Site::soft(OpenLdap, 10);
     site.protection.soft_lockout.as_mut().unwrap().reserve = 5;
     site.sends(OWNER, "right");
@@ -304,7 +305,7 @@ fn the_logins_in_flight_at_a_change_do_not_use_its_attempt() {
 }
 
 #[test]
-fn each_flush_gives_an_attempt_and_no_stale_password_takes_it() {
+fn each_flush_grants_an_attempt_that_stale_passwords_do_not_take() {
     let mut site = Site::soft(OpenLdap, 10);
     site.protection.soft_lockout.as_mut().unwrap().reserve = 7;
     device(&mut site, "old", 10);
@@ -319,7 +320,7 @@ fn each_flush_gives_an_attempt_and_no_stale_password_takes_it() {
 }
 
 #[test]
-fn the_hold_counts_from_the_last_failure_that_the_directory_shows() {
+fn throttling_is_timed_from_the_last_failure_that_the_directory_shows() {
     let mut site = Site::soft(OpenLdap, 5);
     site.fail_elsewhere(3);
     site.wait(601.0);
@@ -327,7 +328,7 @@ fn the_hold_counts_from_the_last_failure_that_the_directory_shows() {
 }
 
 #[test]
-fn the_failure_of_a_stale_password_does_not_make_its_source_failing() {
+fn the_failure_of_a_stale_password_does_not_mark_its_source_as_guessing() {
     let mut site = Site::soft(OpenLdap, 5);
     site.fail_elsewhere(3);
     device(&mut site, "old", 5);
@@ -337,7 +338,7 @@ fn the_failure_of_a_stale_password_does_not_make_its_source_failing() {
 }
 
 #[test]
-fn a_password_that_was_held_back_and_has_failed_since_is_stale_when_its_time_is_over() {
+fn a_throttled_password_that_later_failed_is_stale_once_its_failure_expires() {
     let mut site = Site::soft(OpenLdap, 5);
     site.fail_elsewhere(4);
     assert!(!site.sends(OWNER, "old"));
@@ -349,7 +350,7 @@ fn a_password_that_was_held_back_and_has_failed_since_is_stale_when_its_time_is_
 }
 
 #[test]
-fn a_change_that_only_the_failure_of_the_good_password_shows_gives_its_attempt_too() {
+fn a_change_revealed_only_by_the_known_good_password_failing_also_grants_an_attempt() {
     let mut site = Site::soft(OpenLdap, 5);
     site.sends(OWNER, "right");
     site.right = "new";
@@ -360,12 +361,12 @@ fn a_change_that_only_the_failure_of_the_good_password_shows_gives_its_attempt_t
 }
 
 #[test]
-fn a_password_that_is_set_through_the_proxy_ends_the_good_one_although_it_does_not_show() {
+fn setting_a_password_through_the_proxy_ends_known_good_status_without_a_visible_change() {
     for (is_set, failures, is_sent) in [(true, 3, true), (true, 4, false), (false, 4, true)] {
         let mut site = Site::soft(OpenLdap, 5);
         site.sends(OWNER, "right");
         site.wait(1.0);
-        // An unlock and a rename forget the failures too.
+        // An unlock and a rename also clear the cached failures.
         let _ =
             if is_set { site.cache.password_set(b"a", site.now) } else { site.cache.password_changed(b"a", site.now) };
         site.wait(1.0);
@@ -376,7 +377,7 @@ fn a_password_that_is_set_through_the_proxy_ends_the_good_one_although_it_does_n
 }
 
 #[test]
-fn a_good_password_that_another_has_followed_does_not_take_the_last_failure() {
+fn a_known_good_password_superseded_by_another_is_not_sent_if_it_could_lock_the_account() {
     for (kind, is_sent) in [(OpenLdap, false), (ActiveDirectory, true)] {
         let mut site = Site::soft(kind, 5);
         site.sends(OWNER, "right");
@@ -389,7 +390,7 @@ fn a_good_password_that_another_has_followed_does_not_take_the_last_failure() {
 }
 
 #[test]
-fn a_name_without_an_account_gets_an_attempt_from_a_flush_and_from_no_other_purge() {
+fn a_name_without_an_account_gets_an_attempt_from_a_flush_but_not_from_other_purges() {
     let mut site = Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) };
     site.sends(OWNER, "right");
     site.wait(1.0);
@@ -406,7 +407,7 @@ fn a_name_without_an_account_gets_an_attempt_from_a_flush_and_from_no_other_purg
 }
 
 #[test]
-fn a_write_to_the_entry_makes_a_wrong_password_new_only_if_no_failure_has_outlasted_it() {
+fn a_write_makes_a_known_bad_password_unknown_only_if_the_failure_count_restarted() {
     for (began_after, is_sent) in [(0, false), (1, true)] {
         let mut site = Site::soft(DirectoryServer389, 3);
         site.state.changed = PasswordChange::Entry(site.state.changed.time().unwrap());
@@ -420,7 +421,7 @@ fn a_write_to_the_entry_makes_a_wrong_password_new_only_if_no_failure_has_outlas
 }
 
 #[test]
-fn the_forecast_tells_when_a_write_keeps_the_last_login_out() {
+fn the_forecast_predicts_when_a_write_causes_the_last_accepted_password_to_be_throttled() {
     for (threshold, guesses, is_written, is_held) in
         [(2, 1, true, true), (2, 1, false, false), (3, 1, true, false), (1, 0, true, false)]
     {

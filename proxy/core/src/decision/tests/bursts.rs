@@ -1,4 +1,4 @@
-//! When logins that exceed the limit of their account are reported.
+//! Tests of when logins that exceed their account's concurrency limit are reported.
 
 use super::site::Site;
 use crate::account::Kind::OpenLdap;
@@ -41,7 +41,7 @@ fn a_burst_is_reported_once_and_only_if_it_fails_or_the_account_is_busy() {
 }
 
 #[test]
-fn a_busy_account_is_reported_if_its_threshold_has_no_room_for_a_login_at_each_member() {
+fn a_busy_account_is_reported_if_its_threshold_is_too_low_for_one_login_per_member() {
     for (threshold, members, rate, is_reported) in
         [(3, 3, Busy, true), (4, 3, Busy, true), (5, 3, Busy, false), (3, 1, Busy, false), (3, 3, Quiet, false)]
     {
@@ -61,7 +61,7 @@ fn the_policy_of_a_busy_account_is_read_although_its_logins_never_overlap() {
 }
 
 #[test]
-fn a_password_that_is_not_good_is_no_part_of_a_burst() {
+fn a_password_that_is_not_known_good_is_never_sent_in_a_burst() {
     let mut site = after_login(5, 1);
     site.bind("a", "right");
     assert!(site.last.slots.unwrap().is_for_good_password);
@@ -73,7 +73,7 @@ fn a_password_that_is_not_good_is_no_part_of_a_burst() {
 }
 
 #[test]
-fn a_password_leaves_its_burst_when_a_read_shows_that_it_was_changed() {
+fn a_password_is_removed_from_its_burst_when_a_read_shows_a_password_change() {
     let mut site = Site { slot_result: Together, ..after_login(5, 1) };
     site.change("new");
     site.wait(61.0);
@@ -81,7 +81,7 @@ fn a_password_leaves_its_burst_when_a_read_shows_that_it_was_changed() {
 }
 
 #[test]
-fn each_login_names_the_account_whose_other_logins_may_follow_it() {
+fn each_login_reports_the_login_queue_of_its_account_if_soft_lockout_is_enabled() {
     let mut site = after_login(5, 1);
     let account = Some(RecordKey::Account(site.state.account));
     assert_eq!(site.last.login_queue_key, account, "the first one has no slot");

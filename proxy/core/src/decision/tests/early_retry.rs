@@ -15,7 +15,7 @@ fn is_sent_after_edit(site: &mut Site, name: &str, password: &str) -> bool {
 }
 
 #[test]
-fn a_modification_ends_the_failure_of_a_disabled_account_under_any_name() {
+fn modifying_the_entry_clears_the_failure_of_a_disabled_account_under_any_name() {
     for (has_logged_in, name) in [(true, "a"), (true, "b"), (false, "a"), (false, "b")] {
         let mut site = Site::reading(OpenLdap, 5);
         assert!(!has_logged_in || site.sends(1, "right"));
@@ -31,7 +31,7 @@ fn a_modification_ends_the_failure_of_a_disabled_account_under_any_name() {
 }
 
 #[test]
-fn a_job_that_keeps_editing_the_entry_leaves_the_reserve() {
+fn retries_caused_by_repeated_edits_of_the_entry_do_not_use_the_reserve() {
     for site in [Site::reading, Site::soft] {
         let mut site = site(OpenLdap, 5);
         assert!(site.sends(1, "old"));
@@ -43,7 +43,7 @@ fn a_job_that_keeps_editing_the_entry_leaves_the_reserve() {
 }
 
 #[test]
-fn a_modification_does_not_end_the_failure_of_a_former_password() {
+fn modifying_the_entry_does_not_clear_the_failure_of_a_former_password() {
     let mut site = Site::reading(OpenLdap, 5);
     assert!(site.sends(1, "right"));
     site.change("new");
@@ -67,14 +67,14 @@ fn a_password_that_never_succeeded_gets_one_retry_after_its_ttl() {
 }
 
 #[test]
-fn there_is_no_retry_without_room_after_a_login_or_where_an_outage_has_its_own_response() {
+fn no_retry_is_made_near_the_threshold_after_a_login_or_where_outages_are_recognizable() {
     assert_eq!(retries(Site::reading(OpenLdap, 5), |site| site.fail_elsewhere(2)), [false; 4]);
     assert_eq!(retries(Site::reading(OpenLdap, 5), |site| assert!(site.sends(1, "right"))), [false; 4]);
     assert_eq!(retries(Site::reading(ActiveDirectory, 5), |_| {}), [false; 4]);
 }
 
 #[test]
-fn an_unknown_threshold_leaves_no_room_for_a_retry() {
+fn no_retry_is_made_if_the_threshold_is_unknown() {
     let mut site = Site::reading(OpenLdap, 5);
     site.state.policy = crate::account::AccountPolicy::Unknown;
     assert!(site.sends(1, "old"));

@@ -1,4 +1,4 @@
-//! What holds while an account cannot be read, and that nothing of it is left afterwards.
+//! Tests of the behavior while an account cannot be read, and of full recovery afterward.
 
 use super::bind::Bind;
 use super::guess_queue::{crowd, is_sent, is_waiting};
@@ -10,7 +10,7 @@ use crate::decision::unprotected::UnprotectedAttempt;
 use crate::decision::{Accounts, Found, Read};
 use crate::store::FlushScope;
 
-/// The owner's first login had no read, and `checkSeconds` have passed since.
+/// The user's first login had no read, and `checkSeconds` have passed since.
 fn after_unread_login() -> Site {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::soft(OpenLdap, 5) };
     assert!(site.sends(1, "right"));
@@ -18,7 +18,7 @@ fn after_unread_login() -> Site {
     site
 }
 
-/// The owner's only login came before `directory` was set.
+/// The user's only login came before `directory` was set.
 fn after_login_with_cache_alone() -> Site {
     let mut site = Site::soft(OpenLdap, 5);
     let protection = std::mem::take(&mut site.protection);
@@ -48,7 +48,7 @@ fn crowd_after_reads(site: &mut Site) -> Vec<Bind> {
 }
 
 #[test]
-fn a_burst_queues_once_the_account_can_be_read_again() {
+fn a_burst_of_guesses_is_queued_once_the_account_can_be_read_again() {
     for has_restarted in [false, true] {
         let site = &mut Site { found: None, ..after_unread_login() };
         if has_restarted {
@@ -59,13 +59,13 @@ fn a_burst_queues_once_the_account_can_be_read_again() {
 }
 
 #[test]
-fn a_burst_goes_to_the_directory_while_reads_still_fail() {
+fn a_burst_of_guesses_is_forwarded_while_reads_still_fail() {
     let guesses = crowd_after_reads(&mut after_unread_login());
     assert_eq!(guesses.iter().filter(|guess| is_sent(guess)).count(), 8);
 }
 
 #[test]
-fn a_failed_read_after_a_restart_does_not_say_that_the_account_never_locks() {
+fn a_failed_read_after_a_restart_does_not_mark_the_account_as_never_locking() {
     for failure in [Found::Late, Found::Unreadable] {
         let site = &mut Site::with_good_password(OpenLdap);
         site.guess(1);
@@ -78,7 +78,7 @@ fn a_failed_read_after_a_restart_does_not_say_that_the_account_never_locks() {
 }
 
 #[test]
-fn the_good_password_keeps_its_place_in_a_burst() {
+fn the_known_good_password_keeps_its_position_in_a_burst_of_guesses() {
     for prepare in [after_unread_login, after_login_with_cache_alone] {
         for place in [0, 1, 2, 39] {
             let site = &mut Site { found: None, ..prepare() };
@@ -91,7 +91,7 @@ fn the_good_password_keeps_its_place_in_a_burst() {
 }
 
 #[test]
-fn a_bind_that_comes_just_after_the_read_lines_up_behind_those_that_have_waited_for_it() {
+fn a_bind_arriving_just_after_the_read_queues_behind_the_binds_that_waited_for_it() {
     let site = &mut after_login_with_cache_alone();
     let mut guesses = crowd(site, 3);
     guesses[0].tell(site, StepResult::Read(Some(site.read())));
@@ -99,7 +99,7 @@ fn a_bind_that_comes_just_after_the_read_lines_up_behind_those_that_have_waited_
 }
 
 #[test]
-fn after_a_late_read_a_burst_goes_ahead_of_the_good_password_and_is_reported() {
+fn after_a_read_timeout_excess_guesses_precede_the_known_good_password_and_are_reported() {
     for prepare in [after_unread_login, after_login_with_cache_alone] {
         let site = &mut Site { found: Some(Found::Late), ..prepare() };
         let mut binds = crowd(site, 40);
@@ -114,7 +114,7 @@ fn after_a_late_read_a_burst_goes_ahead_of_the_good_password_and_is_reported() {
 }
 
 #[test]
-fn binds_do_not_wait_for_a_server_one_after_the_other() {
+fn waiting_binds_read_in_parallel_if_the_first_read_reaches_no_server() {
     let site = &mut after_login_with_cache_alone();
     let mut guesses = crowd(site, 5);
     end_first_read(site, &mut guesses, None);
@@ -122,14 +122,14 @@ fn binds_do_not_wait_for_a_server_one_after_the_other() {
 }
 
 #[test]
-fn a_name_without_a_login_waits_for_no_other_read_and_gets_no_short_one() {
+fn binds_for_a_name_without_a_login_each_do_their_own_read_with_the_full_timeout() {
     let site = &mut Site::soft(OpenLdap, 5);
     assert!(crowd(site, 3).iter().all(|bind| matches!(bind.step, Step::Read { is_needed: true, .. })));
     assert_eq!(site.bind("a", "right"), "read budget read send");
 }
 
 #[test]
-fn a_burst_queues_a_minute_after_a_read_has_found_no_account() {
+fn a_burst_of_guesses_is_queued_again_a_minute_after_a_read_found_no_account() {
     let site = &mut Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) };
     assert!(site.sends(1, "right"));
     site.found = None;
@@ -138,7 +138,7 @@ fn a_burst_queues_a_minute_after_a_read_has_found_no_account() {
 }
 
 #[test]
-fn logins_repeat_a_failed_read_once_in_check_seconds_until_one_is_answered() {
+fn logins_retry_a_failed_read_once_per_check_seconds_until_it_succeeds() {
     for (answer, much_later) in [(None, "slot/3 send"), (Some(Found::Nobody), "glance slot/3 send")] {
         let mut site = after_unread_login();
         assert_eq!(site.bind("a", "right"), "glance slot/3 send");
@@ -154,7 +154,7 @@ fn logins_repeat_a_failed_read_once_in_check_seconds_until_one_is_answered() {
 }
 
 #[test]
-fn a_reset_through_the_proxy_gives_an_attempt_as_the_forecast_says() {
+fn a_password_reset_through_the_proxy_grants_an_attempt_as_the_forecast_predicts() {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::with_good_password(OpenLdap) };
     assert!(site.sends(1, "forgotten") && site.sends(1, "forgotten too"));
     site.change("new");
@@ -166,7 +166,7 @@ fn a_reset_through_the_proxy_gives_an_attempt_as_the_forecast_says() {
 }
 
 #[test]
-fn a_flush_of_everything_gives_no_attempt() {
+fn flushing_all_names_grants_no_attempt() {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::with_good_password(OpenLdap) };
     assert_eq!(site.scattered_guesses(), 3);
     let _ = site.cache.flush(FlushScope::All, site.now);
@@ -175,7 +175,7 @@ fn a_flush_of_everything_gives_no_attempt() {
 }
 
 #[test]
-fn writes_give_no_attempt_whose_failure_would_lock() {
+fn a_write_grants_no_attempt_whose_failure_would_lock_the_account() {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::with_good_password(OpenLdap) };
     for source in 1..10 {
         site.wait(1.0);
@@ -196,7 +196,7 @@ fn after_slow_failure(site: Site, password: &str) -> Site {
 }
 
 #[test]
-fn a_reset_ends_a_failure_that_was_stored_during_a_slow_read() {
+fn a_password_reset_clears_a_failure_that_was_cached_during_a_slow_read() {
     for kind in Kind::ALL.iter().copied() {
         let site = &mut after_slow_failure(Site::reading(kind, 5), "next");
         assert!(!site.sends(1, "next"), "{kind:?}");
@@ -206,7 +206,7 @@ fn a_reset_ends_a_failure_that_was_stored_during_a_slow_read() {
 }
 
 #[test]
-fn a_reset_costs_such_an_old_password_one_failure_but_never_the_one_that_locks() {
+fn an_old_password_cached_during_a_slow_read_fails_once_after_a_reset_but_never_locks() {
     for (failures_elsewhere, expected) in [(0, 1), (3, 1), (4, 0)] {
         let site = &mut after_slow_failure(Site::reading(OpenLdap, 5), "old");
         site.change("next");

@@ -1,4 +1,4 @@
-//! What `explain` is told about the passwords of an account.
+//! Tests of the forecast that `explain` gets for the passwords of an account.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ fn each_password_is_listed_once_and_judged_from_the_address_that_sent_it() {
 }
 
 #[test]
-fn a_new_password_that_is_held_back_is_judged_from_its_own_address() {
+fn a_throttled_unknown_password_is_judged_from_the_address_that_sent_it() {
     let mut site = Site::soft(FreeIpa, 5);
     site.scattered_guesses();
     site.wait(11.0);
@@ -67,13 +67,13 @@ fn a_login_after_the_same_password_was_set_again_makes_it_probably_good() {
     site.change_just_now("right");
     site.wait(9.98);
     site.sends(OWNER, "typing error");
-    // The change is 10 s old, and its first two seconds are in doubt.
+    // The change is 10 s old, and a login within its first two seconds is inconclusive.
     let class = |ago| site.forecast_after_login(Some(Duration::from_millis(ago))).known[0].outlook.class;
     assert_eq!([7_999, 8_000, 8_001].map(class), [ProbablyGood, Stale, Stale]);
 }
 
 #[test]
-fn an_entry_without_a_change_time_is_from_a_lagging_replica_unless_a_reset_can_clear_that_time() {
+fn a_missing_change_time_means_a_lagging_replica_unless_a_reset_can_clear_that_time() {
     for (kind, class) in [(OpenLdap, ProbablyGood), (ActiveDirectory, Stale)] {
         let mut site = Site::soft(kind, 5);
         let first = site.state.clone();
@@ -86,7 +86,7 @@ fn an_entry_without_a_change_time_is_from_a_lagging_replica_unless_a_reset_can_c
 }
 
 #[test]
-fn a_password_is_wrong_until_the_end_of_its_time_and_then_stale() {
+fn a_password_is_known_bad_until_its_failure_expires_and_then_stale() {
     let mut site = Site::soft(OpenLdap, 5);
     site.state.changed = PasswordChange::Hidden;
     site.sends(GUESSER, "old");
@@ -98,7 +98,7 @@ fn a_password_is_wrong_until_the_end_of_its_time_and_then_stale() {
 }
 
 #[test]
-fn only_refused_passwords_that_are_not_new_may_be_the_right_one_and_only_without_a_good_one() {
+fn known_bad_and_stale_passwords_may_be_correct_only_while_none_is_known_good() {
     let mut site = Site::soft(OpenLdap, 5);
     assert_eq!(site.guesses(GUESSER), 2);
     assert_eq!(site.forecast().refused_candidates().count(), 2);

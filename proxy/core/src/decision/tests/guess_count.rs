@@ -1,4 +1,4 @@
-//! Which passwords the limit on guessing counts, and when it begins to count anew.
+//! Tests of which passwords count toward the guess limit, and of when the count restarts.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, OpenLdap};
 use crate::store::Origin;
 
-/// With `extraGuesses: 0`, everybody is stopped as soon as a prevented lock begins.
+/// With `extraGuesses: 0`, all sources are blocked as soon as a prevented lockout begins.
 fn strict() -> Site {
     let mut site = Site::with_good_password(OpenLdap);
     site.allow(0);
@@ -24,7 +24,7 @@ fn is_stopped(site: &Site) -> bool {
 }
 
 #[test]
-fn a_prevented_lock_begins_one_failure_after_the_threshold() {
+fn a_prevented_lockout_begins_one_failure_after_the_threshold() {
     for elsewhere in 0..=4 {
         let mut site = strict();
         site.fail_elsewhere(elsewhere);
@@ -33,7 +33,7 @@ fn a_prevented_lock_begins_one_failure_after_the_threshold() {
 }
 
 #[test]
-fn four_guesses_between_each_two_logins_stop_nobody_wherever_the_logins_go() {
+fn four_guesses_between_logins_block_no_source_even_if_the_logins_bypass_the_proxy() {
     let logins: [fn(&mut Site); 2] = [|site| assert!(site.sends(1, "right")), Site::unlock];
     for log_in in logins {
         let mut site = strict();
@@ -46,7 +46,7 @@ fn four_guesses_between_each_two_logins_stop_nobody_wherever_the_logins_go() {
 }
 
 #[test]
-fn guesses_go_on_counting_through_the_reset_of_a_counter_that_has_not_shown_their_failures() {
+fn guesses_still_count_after_the_reset_of_a_failure_count_that_never_showed_them() {
     let mut site = strict();
     site.counts = false;
     guess(&mut site, 4);
@@ -56,7 +56,7 @@ fn guesses_go_on_counting_through_the_reset_of_a_counter_that_has_not_shown_thei
 }
 
 #[test]
-fn a_login_restarts_the_count_even_if_no_read_shows_the_counter_at_zero() {
+fn a_login_restarts_the_guess_count_even_if_no_read_shows_zero_failures() {
     let mut site = strict();
     for _ in 0..5 {
         site.fail_elsewhere(3);
@@ -66,7 +66,7 @@ fn a_login_restarts_the_count_even_if_no_read_shows_the_counter_at_zero() {
 }
 
 #[test]
-fn a_counter_that_has_only_newer_failures_was_reset_but_one_that_has_lost_some_was_not() {
+fn the_failure_count_is_considered_reset_only_if_all_its_earlier_failures_are_gone() {
     for has_only_newer in [true, false] {
         let mut site = strict();
         site.fail_elsewhere(3);
@@ -97,7 +97,7 @@ fn guesses_count_only_within_the_window() {
 }
 
 #[test]
-fn a_flush_and_the_end_of_a_prevented_lock_give_one_allowance_more() {
+fn a_flush_or_the_end_of_a_prevented_lockout_resets_the_guess_limit() {
     let ends: [fn(&mut Site); 2] = [Site::flush, |site| site.wait(600.0)];
     for end in ends {
         let mut site = Site::with_good_password(OpenLdap);
@@ -108,7 +108,7 @@ fn a_flush_and_the_end_of_a_prevented_lock_give_one_allowance_more() {
 }
 
 #[test]
-fn a_flush_restarts_the_count_before_a_prevented_lock_too() {
+fn a_flush_also_restarts_the_guess_count_before_a_prevented_lockout_begins() {
     let mut site = strict();
     site.fail_elsewhere(4);
     guess(&mut site, 1);
@@ -117,7 +117,7 @@ fn a_flush_restarts_the_count_before_a_prevented_lock_too() {
 }
 
 #[test]
-fn a_change_restarts_the_count_once_where_it_leaves_the_counter_as_it_is() {
+fn a_password_change_that_keeps_the_failure_count_restarts_the_guess_count_once() {
     let mut site = Site::with_good_password(ActiveDirectory);
     site.allow(0);
     site.fail_elsewhere(4);
@@ -127,7 +127,7 @@ fn a_change_restarts_the_count_once_where_it_leaves_the_counter_as_it_is() {
 }
 
 #[test]
-fn logins_do_not_renew_the_allowance() {
+fn logins_do_not_reset_the_guess_limit() {
     let mut site = Site::with_good_password(OpenLdap);
     guess(&mut site, 16);
     assert!(site.sends(2, "right"));
@@ -135,7 +135,7 @@ fn logins_do_not_renew_the_allowance() {
 }
 
 #[test]
-fn the_counts_of_the_members_add_up() {
+fn the_guess_counts_of_all_members_add_up() {
     let mut site = Site::with_good_password(OpenLdap);
     let guesses = (0..200).take_while(|number| {
         site.cache.set_origin(Origin::new(number % 3));
@@ -146,7 +146,7 @@ fn the_counts_of_the_members_add_up() {
 }
 
 #[test]
-fn twenty_devices_with_an_old_token_each_stop_nobody() {
+fn twenty_devices_that_each_repeat_an_old_token_get_no_source_blocked() {
     let mut site = Site::with_good_password(OpenLdap);
     for _ in 0..30 {
         for token in 0..20 {
@@ -158,7 +158,7 @@ fn twenty_devices_with_an_old_token_each_stop_nobody() {
 }
 
 #[test]
-fn after_a_change_earlier_guesses_count_again() {
+fn after_a_password_change_repeated_guesses_count_again() {
     let changes: [fn(&mut Site); 2] = [
         |site| site.change("new"),
         |site| {
@@ -184,7 +184,7 @@ fn after_a_change_earlier_guesses_count_again() {
 }
 
 #[test]
-fn the_former_password_is_no_guess() {
+fn the_former_password_does_not_count_as_a_guess() {
     let mut site = Site::with_good_password(ActiveDirectory);
     site.allow(0);
     site.change("new");

@@ -1,4 +1,4 @@
-//! Who is stopped by the limit on guessing, and until when.
+//! Tests of which sources the guess limit blocks, and for how long.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -30,7 +30,7 @@ fn exempt() -> Site {
 }
 
 #[test]
-fn a_guesser_is_stopped_at_half_of_the_allowance_and_the_directory_stays_open() {
+fn an_attacker_is_blocked_at_half_of_the_guess_limit_and_the_account_is_not_locked() {
     for kind in [OpenLdap, DirectoryServer389, FreeIpa, ActiveDirectory] {
         let mut site = Site::with_good_password(kind);
         assert_eq!(site.guesses_until_stopped(MAIL), 2 + 4 + 20);
@@ -41,14 +41,14 @@ fn a_guesser_is_stopped_at_half_of_the_allowance_and_the_directory_stays_open() 
 }
 
 #[test]
-fn a_source_is_stopped_by_its_third_guess() {
+fn a_source_needs_three_guesses_to_be_blocked() {
     let mut site = stopped_at_mail();
     site.fail_elsewhere(1);
     assert_eq!(site.guesses_until_stopped(WIKI), 3);
 }
 
 #[test]
-fn a_guesser_who_sends_each_password_twice_is_stopped_alone_too() {
+fn an_attacker_who_sends_each_password_twice_is_blocked_without_affecting_other_sources() {
     let mut site = Site::with_good_password(OpenLdap);
     for number in 0..100 {
         for _ in 0..2 {
@@ -59,7 +59,7 @@ fn a_guesser_who_sends_each_password_twice_is_stopped_alone_too() {
 }
 
 #[test]
-fn guesses_from_many_addresses_stop_all_at_the_whole_allowance() {
+fn guesses_from_many_addresses_block_all_sources_at_the_full_guess_limit() {
     for (extra, checked) in [(40, 46), (7, 13), (0, 6)] {
         let mut site = Site::with_good_password(OpenLdap);
         site.allow(extra);
@@ -70,7 +70,7 @@ fn guesses_from_many_addresses_stop_all_at_the_whole_allowance() {
 }
 
 #[test]
-fn only_the_first_refusal_reports_the_stop_and_explain_tells_the_same() {
+fn only_the_first_rejection_reports_the_block_and_explain_shows_the_same_block() {
     let mut site = stopped_at_mail();
     let stop = site.last.new_stop.take().unwrap();
     let [mail, wiki] = [MAIL, WIKI].map(|source| Source::from(IpAddr::from([10, 0, 0, source])));
@@ -84,7 +84,7 @@ fn only_the_first_refusal_reports_the_stop_and_explain_tells_the_same() {
 }
 
 #[test]
-fn a_stopped_source_causes_one_read_in_check_seconds_and_leaves_no_trace() {
+fn a_blocked_source_causes_one_read_per_check_seconds_and_nothing_is_recorded() {
     let mut site = Site { refuses_sprays: Some(false), ..stopped_at_mail() };
     site.wait(2.0);
     let before = site.record();
@@ -97,7 +97,7 @@ fn a_stopped_source_causes_one_read_in_check_seconds_and_leaves_no_trace() {
 }
 
 #[test]
-fn the_owner_is_back_after_a_flush_a_change_the_lock_time_or_a_reload_without_a_limit() {
+fn a_block_ends_with_a_flush_a_change_the_lockout_duration_or_removal_of_the_guess_limit() {
     let ends: [fn(&mut Site); 5] = [
         Site::flush,
         |site| site.wait(600.0),
@@ -114,7 +114,7 @@ fn the_owner_is_back_after_a_flush_a_change_the_lock_time_or_a_reload_without_a_
 }
 
 #[test]
-fn a_stop_outlasts_an_unlock_a_flush_of_everything_and_most_of_the_lock_time() {
+fn a_block_outlasts_an_unlock_a_flush_of_all_names_and_most_of_the_lockout_duration() {
     let mut site = stopped_at_mail();
     site.unlock();
     let _ = site.cache.flush(FlushScope::All, site.now);
@@ -123,7 +123,7 @@ fn a_stop_outlasts_an_unlock_a_flush_of_everything_and_most_of_the_lock_time() {
 }
 
 #[test]
-fn where_locks_never_end_a_stop_lasts_a_day() {
+fn with_permanent_lockouts_a_block_lasts_one_day() {
     let mut site = Site::with_good_password(OpenLdap);
     site.set_policy(|policy| policy.lockout = None);
     site.guesses_until_stopped(MAIL);
@@ -134,7 +134,7 @@ fn where_locks_never_end_a_stop_lasts_a_day() {
 }
 
 #[test]
-fn a_replica_that_lacks_the_last_change_does_not_end_a_stop() {
+fn a_replica_that_lacks_the_last_change_does_not_end_a_block() {
     let mut site = Site::with_good_password(OpenLdap);
     let behind = site.state.clone();
     site.change("new");
@@ -146,7 +146,7 @@ fn a_replica_that_lacks_the_last_change_does_not_end_a_stop() {
 }
 
 #[test]
-fn a_change_renews_the_allowance_once_however_often_the_reads_switch_to_a_replica_that_lacks_it() {
+fn a_change_resets_the_guess_limit_only_once_even_if_reads_switch_to_a_lagging_replica() {
     for first_change in [PasswordChange::Never, Site::soft(OpenLdap, 5).state.changed] {
         let mut site = Site::soft(OpenLdap, 5);
         site.state.changed = first_change;
@@ -165,7 +165,7 @@ fn a_change_renews_the_allowance_once_however_often_the_reads_switch_to_a_replic
 }
 
 #[test]
-fn a_change_ends_only_the_first_prevented_lock_that_begins_at_a_replica_that_lacks_it() {
+fn a_change_ends_only_the_first_prevented_lockout_that_begins_at_a_lagging_replica() {
     let mut site = Site::soft(OpenLdap, 5);
     site.allow(8);
     site.fail_elsewhere(4);
@@ -182,7 +182,7 @@ fn a_change_ends_only_the_first_prevented_lock_that_begins_at_a_replica_that_lac
 }
 
 #[test]
-fn a_source_that_was_stopped_does_not_take_the_attempt_of_a_flush() {
+fn a_previously_blocked_source_does_not_take_the_attempt_granted_by_a_flush() {
     for (extra, pause, is_sent) in [(40, 9.0, false), (0, 9.0, false), (40, 11.0, true)] {
         let mut site = Site::with_good_password(OpenLdap);
         site.allow(extra);
@@ -195,13 +195,13 @@ fn a_source_that_was_stopped_does_not_take_the_attempt_of_a_flush() {
 }
 
 #[test]
-fn a_stop_holds_under_a_name_that_the_members_have_not_seen() {
+fn a_block_applies_to_a_name_that_the_members_have_not_seen_before() {
     let mut site = stopped_at_mail();
     assert_eq!([site.bind("b", "right"), site.bind("b", "right")], ["read stopped", "stopped"]);
 }
 
 #[test]
-fn a_stop_holds_for_a_good_name_whose_link_to_the_account_was_lost_in_a_rotation() {
+fn a_block_applies_to_a_logged_in_name_whose_account_link_was_lost_in_a_key_rotation() {
     let mut site = Site::with_good_password(OpenLdap);
     let [old, new] = [3, 4].map(|byte| HashKey::from_bytes([byte; 32]));
     site.cache.set_policy(StorePolicy { keys: Keys::new(&new, Some(&old), true), ..fixture::policy() });
@@ -215,7 +215,7 @@ fn a_stop_holds_for_a_good_name_whose_link_to_the_account_was_lost_in_a_rotation
 }
 
 #[test]
-fn a_new_account_with_the_name_of_a_stopped_one_is_not_stopped() {
+fn a_new_account_that_reuses_the_name_of_a_blocked_account_is_not_blocked() {
     let mut site = stopped_at_mail();
     site.state.account = AccountId([2; 16]);
     site.unlock();
@@ -224,7 +224,7 @@ fn a_new_account_with_the_name_of_a_stopped_one_is_not_stopped() {
 }
 
 #[test]
-fn where_nobody_can_be_stopped_the_directory_decides_from_half_of_the_allowance_on() {
+fn if_no_source_can_be_blocked_guesses_beyond_half_of_the_guess_limit_are_forwarded() {
     let without_account = |found| {
         let mut site = Site { found: Some(found), ..Site::soft(OpenLdap, 5) };
         assert!(site.sends(MAIL, "right"));
@@ -242,7 +242,7 @@ fn where_nobody_can_be_stopped_the_directory_decides_from_half_of_the_allowance_
 }
 
 #[test]
-fn exempting_a_stopped_account_frees_it() {
+fn exempting_an_account_from_lockout_ends_its_block() {
     let policies = [AccountPolicy::Own(Lockout::Never), exempt().state.policy];
     for policy in policies {
         let mut site = stopped_at_mail();
@@ -253,7 +253,7 @@ fn exempting_a_stopped_account_frees_it() {
 }
 
 #[test]
-fn an_exempt_account_has_no_queue_of_logins_and_its_new_password_gets_in_at_any_count() {
+fn an_exempt_account_has_no_login_queue_and_its_new_password_is_sent_at_any_failure_count() {
     let mut site = exempt();
     site.bind("a", "right");
     assert_eq!(site.last.slots.unwrap().count, u32::MAX);
@@ -276,7 +276,7 @@ fn a_name_that_has_logged_in_keeps_its_budget_although_unresolved_names_are_refu
 }
 
 #[test]
-fn a_sprayed_password_is_a_guess_like_any_other_where_a_login_is_known() {
+fn a_sprayed_password_counts_as_an_ordinary_guess_if_the_account_has_a_known_login() {
     let mut site = Site { refuses_sprays: Some(true), ..Site::with_good_password(OpenLdap) };
     assert_eq!(site.guesses_until_stopped(MAIL), 26);
     site.protection.soft_lockout = None;

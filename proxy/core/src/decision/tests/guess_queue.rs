@@ -1,4 +1,4 @@
-//! The good password does not overtake guesses that have not been counted yet.
+//! The known-good password does not overtake guesses that have not been counted yet.
 
 use super::bind::Bind;
 use super::site::Site;
@@ -20,7 +20,7 @@ fn counted(site: &Site) -> u32 {
     site.record().guess_counts().map(|(_, count)| count.guesses).sum()
 }
 
-/// One more guess begins a prevented lock, which stops everybody.
+/// One more guess begins a prevented lockout, which blocks all sources.
 fn one_short_of_a_stop() -> Site {
     let mut site = Site::with_good_password(OpenLdap);
     site.allow(0);
@@ -32,7 +32,7 @@ fn one_short_of_a_stop() -> Site {
 }
 
 #[test]
-fn behind_two_guesses_the_good_password_waits_and_meets_the_stop_that_they_cause() {
+fn the_known_good_password_waits_behind_two_guesses_and_is_rejected_by_their_block() {
     for name in ["a", "unseen"] {
         let site = &mut one_short_of_a_stop();
         let [first, second] = ["one", "two"].map(|guess| Bind::begin(site, "a", guess));
@@ -48,7 +48,7 @@ fn behind_two_guesses_the_good_password_waits_and_meets_the_stop_that_they_cause
 }
 
 #[test]
-fn under_an_unseen_name_binds_queue_as_their_reads_end_whatever_their_passwords_are() {
+fn binds_under_an_unseen_name_queue_in_the_order_of_their_reads_regardless_of_password() {
     for password in ["right", "three"] {
         for has_read_first in [true, false] {
             let site = &mut one_short_of_a_stop();
@@ -77,7 +77,7 @@ fn a_bind_that_waits_too_long_gets_an_error_and_is_not_counted() {
 }
 
 #[test]
-fn a_place_is_passed_on_when_its_bind_is_sent_is_abandoned_or_is_no_guess() {
+fn a_queue_position_is_released_when_its_bind_is_sent_abandoned_or_not_a_guess() {
     let site = &mut Site::with_good_password(OpenLdap);
     let [first, mut second, mut right, mut fourth, fifth] =
         ["one", "two", "right", "four", "five"].map(|password| Bind::begin(site, "a", password));
@@ -91,7 +91,7 @@ fn a_place_is_passed_on_when_its_bind_is_sent_is_abandoned_or_is_no_guess() {
 }
 
 #[test]
-fn logins_identical_binds_and_known_passwords_keep_nobody_waiting() {
+fn logins_identical_binds_and_previously_seen_passwords_do_not_delay_other_binds() {
     let site = &mut Site::with_good_password(OpenLdap);
     for known in ["failed", "failed too", "held", "held too"] {
         site.bind("a", known);
@@ -103,7 +103,7 @@ fn logins_identical_binds_and_known_passwords_keep_nobody_waiting() {
 }
 
 #[test]
-fn guesses_keep_no_login_of_an_exempt_account_waiting() {
+fn guesses_do_not_delay_the_logins_of_an_exempt_account() {
     let site = &mut Site::soft(OpenLdap, 5);
     site.state.policy = AccountPolicy::Exempt(site.state.policy.limits().unwrap());
     site.bind("a", "right");
@@ -112,7 +112,7 @@ fn guesses_keep_no_login_of_an_exempt_account_waiting() {
 }
 
 #[test]
-fn guesses_count_although_the_lock_on_the_account_cannot_be_had() {
+fn guesses_count_even_if_the_budget_lock_cannot_be_acquired() {
     let mut site = Site { lock_result: Err(FlowError::TimedOut), ..Site::with_good_password(OpenLdap) };
     site.fail_elsewhere(1);
     (0..50).for_each(|_| assert!(site.bind("a", "retried by a service").ends_with("busy")));
@@ -120,13 +120,13 @@ fn guesses_count_although_the_lock_on_the_account_cannot_be_had() {
 }
 
 #[test]
-fn guesses_that_only_get_errors_add_up_at_a_counter_of_zero() {
+fn guesses_that_only_get_errors_add_up_although_the_failure_count_stays_zero() {
     let mut site = Site { lock_result: Err(FlowError::TimedOut), ..Site::with_good_password(OpenLdap) };
     assert_eq!(site.guesses_until_stopped(1), 6 + 20);
 }
 
 #[test]
-fn a_guess_counts_although_the_owner_of_its_name_cannot_be_asked() {
+fn a_guess_counts_even_if_the_coordinator_of_its_name_is_unreachable() {
     for answer in [OwnerAnswer::Busy, OwnerAnswer::TimedOut] {
         let site = &mut Site::soft(OpenLdap, 5);
         site.bind("foreign", "right");
@@ -138,7 +138,7 @@ fn a_guess_counts_although_the_owner_of_its_name_cannot_be_asked() {
 }
 
 #[test]
-fn an_identical_bind_does_not_share_the_answer_to_a_stopped_one() {
+fn an_identical_bind_does_not_share_the_rejection_of_a_blocked_bind() {
     let site = &mut one_short_of_a_stop();
     site.guess(1);
     let [first, mut second] = [(); 2].map(|()| Bind::begin(site, "unseen", "right"));
@@ -149,7 +149,7 @@ fn an_identical_bind_does_not_share_the_answer_to_a_stopped_one() {
 }
 
 #[test]
-fn binds_of_a_stopped_source_wait_for_the_read_that_may_end_the_stop() {
+fn binds_from_a_blocked_source_wait_for_the_read_that_may_end_the_block() {
     for has_changed in [true, false] {
         let site = &mut one_short_of_a_stop();
         site.guess(1);
@@ -165,7 +165,7 @@ fn binds_of_a_stopped_source_wait_for_the_read_that_may_end_the_stop() {
     }
 }
 
-/// Begins so many guesses, none of which gets the lock on the account.
+/// Begins the given number of guesses, none of which gets the lock on the account.
 pub(super) fn crowd(site: &mut Site, guesses: usize) -> Vec<Bind> {
     (0..guesses).map(|number| Bind::begin(site, "a", format!("guess {number}").leak())).collect()
 }
@@ -175,7 +175,7 @@ pub(super) fn is_sent(bind: &Bind) -> bool {
 }
 
 #[test]
-fn where_nobody_is_stopped_32_guesses_wait_and_the_next_go_ahead_of_the_good_password() {
+fn if_no_source_can_be_blocked_32_guesses_wait_and_further_ones_are_sent_immediately() {
     let kinds: [fn(&mut Site); 3] = [
         |site| site.found = Some(Found::Nobody),
         |site| site.found = Some(Found::Unreadable),
@@ -196,7 +196,7 @@ fn where_nobody_is_stopped_32_guesses_wait_and_the_next_go_ahead_of_the_good_pas
 }
 
 #[test]
-fn any_number_of_guesses_wait_where_the_right_password_would_not_overtake_them() {
+fn any_number_of_guesses_may_wait_if_the_correct_password_would_not_overtake_them() {
     let without_login: fn(&mut Site) = |site| {
         site.found = Some(Found::Nobody);
         site.guess(1);

@@ -22,7 +22,7 @@ fn lock(site: &mut Site) {
 }
 
 #[test]
-fn every_password_takes_the_same_steps_while_the_directory_checks_none() {
+fn every_password_takes_the_same_steps_while_the_directory_checks_no_passwords() {
     let expire: fn(&mut Site) = |site| site.state.status = AccountStatus::Expired;
     for site in [Site::reading, Site::soft] {
         for bar in [lock, expire] {
@@ -35,7 +35,7 @@ fn every_password_takes_the_same_steps_while_the_directory_checks_none() {
 }
 
 #[test]
-fn shadow_mode_reads_before_the_known_good_password_too() {
+fn shadow_mode_reads_the_account_even_before_a_known_good_password() {
     let mut site = Site::reading(OpenLdap, 5);
     site.protection.is_shadow = true;
     let mut site = barred(site, lock);
@@ -43,7 +43,7 @@ fn shadow_mode_reads_before_the_known_good_password_too() {
 }
 
 #[test]
-fn other_names_cannot_displace_what_is_known_about_a_lockout() {
+fn binds_for_other_names_cannot_evict_the_record_of_a_lockout() {
     let mut site = barred(Site::reading(OpenLdap, 5), lock);
     site.found = Some(Found::Nobody);
     for number in 0..50_000 {
@@ -78,7 +78,7 @@ fn a_password_that_the_directory_checks_despite_the_lockout_is_cached_again() {
 }
 
 #[test]
-fn without_account_state_the_known_good_password_does_not_stand_out_after_five_failures() {
+fn without_account_state_all_passwords_are_treated_alike_after_five_failures() {
     let mut site = Site::reading(OpenLdap, 5);
     site.protection = Protection::default();
     assert!(site.sends(1, "right"));
@@ -99,7 +99,7 @@ fn a_name_without_an_account_is_read_as_often_as_one_with_an_account() {
 }
 
 #[test]
-fn a_login_ends_the_treatment_of_a_lockout_that_the_directory_ignores() {
+fn a_successful_login_ends_lockout_handling_if_the_directory_ignores_the_lockout() {
     let mut site = barred(Site::reading(OpenLdap, 5), lock);
     site.right = "new";
     assert_eq!(["new", "new"].map(|password| site.bind("a", password)), ["budget read send", "send"]);

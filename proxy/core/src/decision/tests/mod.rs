@@ -1,4 +1,4 @@
-//! The rules, one by one, through the flow and at a directory that each test controls.
+//! Tests each rule through the flow, against a simulated directory that the test controls.
 
 mod bind;
 mod budget;

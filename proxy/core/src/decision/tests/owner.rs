@@ -1,4 +1,4 @@
-//! The owner is not worse off than without the proxy, and `explain` says so where she is.
+//! The user is no worse off than without the proxy, and `explain` reports the exceptions.
 
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, FreeIpa, OpenLdap};
@@ -17,7 +17,7 @@ fn tries(site: &mut Site, password: &str) -> [bool; 2] {
 }
 
 #[test]
-fn failures_elsewhere_leave_an_attempt_to_a_password_that_is_sent_again() {
+fn failures_that_bypass_the_proxy_leave_an_attempt_for_a_repeated_password() {
     for (own, elsewhere, is_sent) in [(0, 3, true), (2, 1, true), (0, 4, false), (3, 0, false)] {
         let mut site = Site::soft(ActiveDirectory, 5);
         (0..own).for_each(|number| assert!(site.sends(10 + number, &format!("guess {number}"))));
@@ -28,7 +28,7 @@ fn failures_elsewhere_leave_an_attempt_to_a_password_that_is_sent_again() {
 }
 
 #[test]
-fn repeated_guesses_use_the_reserve_only_until_the_proxy_has_forwarded_a_budget_of_them() {
+fn repeated_guesses_use_the_reserve_only_until_the_proxy_has_forwarded_a_full_budget() {
     let mut site = Site::soft(OpenLdap, 10);
     site.protection.soft_lockout.as_mut().unwrap().reserve = 7;
     site.fail_elsewhere(3);
@@ -37,7 +37,7 @@ fn repeated_guesses_use_the_reserve_only_until_the_proxy_has_forwarded_a_budget_
 }
 
 #[test]
-fn the_failures_before_a_reset_of_the_counter_are_no_longer_the_proxys_own() {
+fn failures_before_a_failure_count_reset_no_longer_count_as_forwarded_by_the_proxy() {
     let mut site = Site::soft(OpenLdap, 5);
     site.scattered_guesses();
     site.unlock();
@@ -47,14 +47,14 @@ fn the_failures_before_a_reset_of_the_counter_are_no_longer_the_proxys_own() {
 }
 
 #[test]
-fn after_a_change_the_phone_and_one_typing_error_cost_no_second_try() {
+fn after_a_change_an_old_password_and_one_typo_do_not_cost_the_user_a_second_try() {
     let mut site = Site::soft(OpenLdap, 5);
     site.sends(OWNER, "right");
     site.change("new");
     assert_eq!(["right", "typing error", "new"].map(|password| site.sends(OWNER, password)), [true; 3]);
 }
 
-/// Returns a site at which a job has set the same password again, and the owner has then mistyped it.
+/// Returns a site at which a job has set the same password again, and the user has then mistyped it.
 fn set_again() -> Site {
     let mut site = Site::soft(FreeIpa, 3);
     site.sends(OWNER, "right");
@@ -64,7 +64,7 @@ fn set_again() -> Site {
 }
 
 #[test]
-fn a_flush_frees_a_right_password_that_is_stale_and_the_end_of_the_lock_time_does_not() {
+fn a_flush_lets_a_stale_correct_password_through_but_the_lockout_duration_does_not() {
     let mut site = set_again();
     site.wait(601.0);
     assert_eq!(tries(&mut site, "right"), [false, false]);
@@ -79,7 +79,7 @@ fn a_flush_frees_a_right_password_that_is_stale_and_the_end_of_the_lock_time_doe
 }
 
 #[test]
-fn the_attempt_of_a_flush_for_a_stale_password_ends_with_time_or_a_change_and_yields_to_a_new_password() {
+fn a_stale_passwords_flush_attempt_is_lost_to_time_a_change_or_an_unknown_password() {
     type Happening = fn(&mut Site);
     let happenings: [(Happening, bool); 4] = [
         (|site| site.wait(599.889), true),
@@ -103,7 +103,7 @@ fn the_attempt_of_a_flush_for_a_stale_password_ends_with_time_or_a_change_and_yi
 }
 
 #[test]
-fn a_change_through_the_proxy_gives_the_phone_no_attempt_and_a_flush_right_after_its_refusal_does() {
+fn a_change_through_the_proxy_grants_a_stale_password_no_attempt_but_a_later_flush_does() {
     let mut site = Site::soft(FreeIpa, 3);
     site.sends(OWNER, "right");
     site.sends(GUESSER, "guess");
@@ -123,7 +123,7 @@ fn a_change_through_the_proxy_gives_the_phone_no_attempt_and_a_flush_right_after
 }
 
 #[test]
-fn a_flush_gives_no_stale_password_an_attempt_whose_failure_would_lock() {
+fn a_flush_grants_a_stale_password_no_attempt_whose_failure_would_lock_the_account() {
     let mut site = set_again();
     site.fail_elsewhere(1);
     site.flush();
@@ -132,7 +132,7 @@ fn a_flush_gives_no_stale_password_an_attempt_whose_failure_would_lock() {
 }
 
 #[test]
-fn a_flush_frees_a_stale_password_only_if_it_clearly_follows_the_last_failure_and_the_change() {
+fn a_flush_frees_a_stale_password_only_if_it_clearly_follows_the_last_failure_and_change() {
     let flush_now = |site: &mut Site| drop(site.cache.flush(FlushScope::Name(b"a"), site.now));
     for (after_failure, is_sent) in [(0.0, false), (0.001, true)] {
         let mut site = set_again();
@@ -164,7 +164,7 @@ fn a_flush_frees_a_stale_password_only_if_it_clearly_follows_the_last_failure_an
 }
 
 #[test]
-fn a_new_password_that_was_held_back_before_the_last_login_does_not_wait_for_the_attempt_of_a_flush() {
+fn a_password_throttled_before_the_last_login_does_not_reserve_the_attempt_of_a_flush() {
     for (is_after_login, is_sent) in [(false, true), (true, false)] {
         let mut site = set_again();
         let login = site.record().last_success().unwrap();
@@ -179,7 +179,7 @@ fn a_new_password_that_was_held_back_before_the_last_login_does_not_wait_for_the
 }
 
 #[test]
-fn a_change_makes_room_for_the_phone_only_within_the_budget_and_while_its_attempt_is_unused() {
+fn after_a_change_the_old_password_is_sent_only_if_budget_and_the_extra_attempt_remain() {
     for (failures, is_sent) in [(5, true), (6, false)] {
         let mut site = Site::soft(OpenLdap, 10);
         site.protection.soft_lockout.as_mut().unwrap().reserve = 4;
@@ -198,7 +198,7 @@ fn a_change_makes_room_for_the_phone_only_within_the_budget_and_while_its_attemp
     assert!(!site.sends(OWNER, "right"));
 }
 
-/// Returns a site whose budget is spent, and at which this password was then held back so many times.
+/// Returns a site whose budget is spent, and at which this password was then throttled the given number of times.
 fn held_back(password: &str, times: u32) -> Site {
     let mut site = Site::soft(FreeIpa, 5);
     site.scattered_guesses();
@@ -207,7 +207,7 @@ fn held_back(password: &str, times: u32) -> Site {
 }
 
 #[test]
-fn a_password_that_was_often_held_back_before_a_change_is_no_guess_and_stays_stale_when_it_fails() {
+fn a_password_often_throttled_before_a_change_is_not_a_guess_and_stays_stale_if_it_fails() {
     for (times, is_sent) in [(4, false), (5, true)] {
         let mut site = held_back("old", times);
         site.change("new");
@@ -221,7 +221,7 @@ fn a_password_that_was_often_held_back_before_a_change_is_no_guess_and_stays_sta
 }
 
 #[test]
-fn a_try_before_a_change_does_not_make_the_one_after_it_a_repetition() {
+fn an_attempt_before_a_change_does_not_make_the_next_attempt_a_repetition() {
     let mut site = held_back("new", 1);
     assert!(!site.sends(OWNER, "guess"));
     site.change("new");
@@ -229,7 +229,7 @@ fn a_try_before_a_change_does_not_make_the_one_after_it_a_repetition() {
 }
 
 #[test]
-fn a_password_whose_login_had_no_read_does_not_lock_the_account_after_a_change() {
+fn a_password_accepted_without_an_account_read_cannot_lock_the_account_after_a_change() {
     for (is_name_known, is_changed) in [(false, false), (false, true), (true, false), (true, true)] {
         let mut site = Site::soft(OpenLdap, 5);
         site.change("right");
@@ -248,7 +248,7 @@ fn a_password_whose_login_had_no_read_does_not_lock_the_account_after_a_change()
 }
 
 #[test]
-fn a_read_that_fails_does_not_make_a_former_password_good_again() {
+fn a_failed_read_does_not_make_a_former_password_known_good_again() {
     for (found, last_step) in [(Found::Late, "busy"), (Found::Unreadable, "held")] {
         let mut site = Site::with_good_password(OpenLdap);
         site.change("new");
@@ -260,7 +260,7 @@ fn a_read_that_fails_does_not_make_a_former_password_good_again() {
 }
 
 #[test]
-fn guesses_at_a_locked_account_are_held_back_only_while_it_cannot_be_read() {
+fn guesses_at_a_locked_account_are_throttled_only_while_it_cannot_be_read() {
     let mut site = Site::with_good_password(OpenLdap);
     assert_eq!(site.scattered_guesses(), 3);
     site.state.lock = Lock::Permanent;
@@ -270,7 +270,7 @@ fn guesses_at_a_locked_account_are_held_back_only_while_it_cannot_be_read() {
 }
 
 #[test]
-fn a_single_password_begins_no_prevented_lock_where_the_failures_have_outlasted_a_lock() {
+fn a_single_password_begins_no_prevented_lockout_if_the_failures_outlasted_a_lockout() {
     let mut site = Site::soft(ActiveDirectory, 5);
     site.allow(0);
     site.fail_elsewhere(5);

@@ -27,7 +27,7 @@ fn change_key(site: &Site) {
 }
 
 #[test]
-fn an_identical_bind_shares_a_refusal_and_sends_its_own_after_a_success() {
+fn an_identical_bind_shares_a_rejection_but_is_forwarded_itself_after_a_success() {
     for password in ["old", "right"] {
         let site = &mut plain();
         let [first, mut second] = [(); 2].map(|()| Bind::begin(site, "a", password));
@@ -40,7 +40,7 @@ fn an_identical_bind_shares_a_refusal_and_sends_its_own_after_a_success() {
 }
 
 #[test]
-fn a_bind_that_ends_without_an_answer_passes_its_lease_to_the_next() {
+fn a_bind_that_ends_without_an_answer_passes_its_lease_to_the_next_waiter() {
     let ends: [fn(&mut Bind, &mut Site); 3] = [
         |bind, site| bind.flow.abandon(&site.cache, site.now, &mut bind.out),
         |bind, site| assert!(matches!(bind.tell(site, StepResult::Read(None)), Step::Fail(FlowError::NoDirectory))),
@@ -59,7 +59,7 @@ fn a_bind_that_ends_without_an_answer_passes_its_lease_to_the_next() {
 }
 
 #[test]
-fn a_bind_ends_if_the_owner_of_its_name_has_the_verdict_or_cannot_be_reached() {
+fn a_bind_ends_if_the_coordinator_of_its_name_has_the_verdict_or_is_unreachable() {
     let answered = |answer| {
         let site = &mut plain();
         Bind::begin(site, "foreign", "old").tell(site, StepResult::OwnerAnswered(answer)).clone()
@@ -70,7 +70,7 @@ fn a_bind_ends_if_the_owner_of_its_name_has_the_verdict_or_cannot_be_reached() {
 }
 
 #[test]
-fn a_failure_that_outlasts_a_change_of_the_key_is_known_under_the_new_one() {
+fn a_failure_in_flight_during_a_key_rotation_is_cached_under_the_new_key() {
     let site = &mut plain();
     let bind = Bind::begin(site, "a", "old");
     change_key(site);
@@ -79,7 +79,7 @@ fn a_failure_that_outlasts_a_change_of_the_key_is_known_under_the_new_one() {
 }
 
 #[test]
-fn a_bind_that_has_waited_through_a_change_of_the_key_meets_those_under_the_new_one() {
+fn a_bind_that_waited_through_a_key_rotation_joins_identical_binds_under_the_new_key() {
     for has_failed in [true, false] {
         let site = &mut plain();
         let mut early = Bind::begin(site, "foreign", "old");
@@ -94,7 +94,7 @@ fn a_bind_that_has_waited_through_a_change_of_the_key_meets_those_under_the_new_
     }
 }
 
-/// Returns two logins with the good password that do not wait for each other, both before their slots.
+/// Returns two logins with the known-good password that do not wait for each other, neither of which has a slot yet.
 fn two_logins(site: &mut Site) -> [Bind; 2] {
     site.bind("a", "right");
     let [first, mut second, mut third] = [(); 3].map(|()| Bind::begin(site, "a", "right"));
@@ -105,7 +105,7 @@ fn two_logins(site: &mut Site) -> [Bind; 2] {
 }
 
 #[test]
-fn a_login_that_has_waited_for_a_slot_gets_the_refusal_of_the_one_before() {
+fn a_login_that_waited_for_a_slot_shares_the_rejection_of_the_previous_login() {
     let site = &mut Site::soft(OpenLdap, 5);
     let [first, mut second] = two_logins(site);
     site.change("new");
@@ -114,7 +114,7 @@ fn a_login_that_has_waited_for_a_slot_gets_the_refusal_of_the_one_before() {
 }
 
 #[test]
-fn the_successes_for_which_a_login_has_waited_do_not_void_its_failure() {
+fn a_logins_failure_is_cached_despite_the_earlier_successes_that_it_waited_for() {
     let site = &mut Site::soft(OpenLdap, 5);
     let [first, mut second] = two_logins(site);
     first.prepare(site).send(site);
@@ -125,7 +125,7 @@ fn the_successes_for_which_a_login_has_waited_do_not_void_its_failure() {
 }
 
 #[test]
-fn a_former_password_stays_wrong_in_whatever_order_the_logins_in_flight_end() {
+fn a_former_password_stays_known_bad_regardless_of_the_order_in_which_logins_finish() {
     for (succeeds, is_first) in [(true, true), (true, false), (false, true)] {
         let site = &mut Site::soft(OpenLdap, 5);
         site.bind("b", "right");
@@ -158,7 +158,7 @@ fn a_failure_that_is_answered_after_a_flush_is_not_cached_but_makes_its_password
 }
 
 #[test]
-fn the_read_before_a_free_lock_is_reused_only_if_counter_and_record_are_empty() {
+fn the_read_before_an_uncontended_lock_is_reused_only_without_failures_or_a_record() {
     for (failures, meanwhile, is_sent) in
         [(0, None, true), (1, None, false), (0, Some("guess"), false), (0, Some("right"), false)]
     {
@@ -178,7 +178,7 @@ fn the_read_before_a_free_lock_is_reused_only_if_counter_and_record_are_empty() 
 }
 
 #[test]
-fn a_good_password_that_fails_under_a_new_name_beside_a_late_read_is_followed_by_a_read() {
+fn a_known_good_password_failing_under_a_new_name_triggers_a_read_despite_a_read_timeout() {
     let mut site = Site::soft(OpenLdap, 5);
     site.bind("a", "right");
     site.bind("b", "guess");
@@ -190,7 +190,7 @@ fn a_good_password_that_fails_under_a_new_name_beside_a_late_read_is_followed_by
 }
 
 #[test]
-fn a_change_that_only_the_read_after_a_guess_shows_is_noted() {
+fn a_change_first_seen_in_the_read_after_a_guess_is_recorded() {
     let mut site = Site::soft(OpenLdap, 5);
     site.bind("a", "right");
     let guess = Bind::begin(&mut site, "a", "guess").prepare(&mut site);
@@ -200,7 +200,7 @@ fn a_change_that_only_the_read_after_a_guess_shows_is_noted() {
 }
 
 #[test]
-fn the_refusal_of_a_good_password_is_followed_by_a_read_although_the_one_before_it_was_late() {
+fn rejecting_a_known_good_password_triggers_a_read_even_if_the_previous_read_timed_out() {
     let mut site = Site::soft(OpenLdap, 5);
     site.bind("a", "right");
     site.bind("a", "guess");
@@ -215,7 +215,7 @@ fn the_refusal_of_a_good_password_is_followed_by_a_read_although_the_one_before_
 }
 
 #[test]
-fn a_name_that_leads_to_another_account_at_each_read_is_answered_busy() {
+fn a_name_that_resolves_to_a_different_account_on_each_read_is_answered_with_busy() {
     let site = &mut Site::soft(OpenLdap, 5);
     let (mut bind, mut locks) = (Bind::begin(site, "a", "old"), 0);
     while let Step::Read { .. } = bind.step {
@@ -242,7 +242,7 @@ fn shadow_mode_counts_the_second_of_two_identical_failures_as_avoidable() {
 }
 
 #[test]
-fn the_second_of_two_identical_failures_adds_only_its_count() {
+fn the_second_of_two_identical_failures_only_raises_the_failure_count() {
     let site = &mut Site::soft(OpenLdap, 5);
     let [first, second] = two_logins(site).map(|bind| bind.prepare(site));
     site.right = "nothing";
@@ -256,7 +256,7 @@ fn the_second_of_two_identical_failures_adds_only_its_count() {
 }
 
 #[test]
-fn a_former_password_that_its_name_could_not_remember_is_wrong_at_once() {
+fn a_former_password_is_known_bad_immediately_even_if_it_was_not_cached_for_its_name() {
     let site = &mut Site::soft(OpenLdap, 5);
     let [before, after] = two_logins(site).map(|bind| bind.prepare(site));
     before.send(site);
@@ -266,7 +266,7 @@ fn a_former_password_that_its_name_could_not_remember_is_wrong_at_once() {
 }
 
 #[test]
-fn a_failed_password_is_not_sent_to_a_replica_that_lacks_the_change_unless_it_has_succeeded_since() {
+fn a_failed_password_is_not_sent_to_a_lagging_replica_unless_it_has_succeeded_since() {
     for has_succeeded in [false, true] {
         let site = &mut Site::reading(OpenLdap, 30);
         site.bind("a", "early");
@@ -284,7 +284,7 @@ fn a_failed_password_is_not_sent_to_a_replica_that_lacks_the_change_unless_it_ha
 }
 
 #[test]
-fn a_failure_that_a_change_has_overtaken_is_at_most_the_first_of_a_cleared_counter() {
+fn a_failure_overtaken_by_a_change_that_clears_the_count_counts_as_at_most_the_first() {
     for (kind, spent) in [(OpenLdap, 1), (FreeIpa, 2)] {
         let site = &mut Site::soft(kind, 5);
         site.bind("a", "first");
@@ -298,7 +298,7 @@ fn a_failure_that_a_change_has_overtaken_is_at_most_the_first_of_a_cleared_count
 }
 
 #[test]
-fn a_new_password_that_comes_before_its_change_is_dated_stays_good() {
+fn a_new_password_sent_before_the_change_time_is_written_stays_known_good() {
     let site = &mut Site::soft(DirectoryServer389, 3);
     (site.right, site.state.last_write) = ("new", Some(site.state.read_at));
     let (mut bind, undated) = (Bind::begin(site, "a", "new"), site.read());
@@ -310,7 +310,7 @@ fn a_new_password_that_comes_before_its_change_is_dated_stays_good() {
 }
 
 #[test]
-fn an_entry_that_is_written_all_the_time_delays_a_new_password_and_does_not_keep_it_out() {
+fn constant_writes_to_an_entry_delay_a_new_password_but_do_not_reject_it() {
     let site = &mut Site::soft(DirectoryServer389, 5);
     (site.state.changed, site.state.last_write) = (PasswordChange::Entry(site.state.read_at), Some(site.state.read_at));
     let (mut bind, mut pauses) = (Bind::begin(site, "a", "right"), Vec::new());
@@ -327,7 +327,7 @@ fn an_entry_that_is_written_all_the_time_delays_a_new_password_and_does_not_keep
 }
 
 #[test]
-fn a_change_without_a_date_is_waited_out_although_the_bind_has_waited_for_an_earlier_write() {
+fn a_bind_waits_for_an_undated_change_even_after_waiting_for_an_earlier_write() {
     let site = &mut Site::soft(DirectoryServer389, 3);
     site.state.last_write = Some(site.state.read_at);
     let (mut bind, written) = (Bind::begin(site, "a", "new"), site.read());
@@ -344,7 +344,7 @@ fn a_change_without_a_date_is_waited_out_although_the_bind_has_waited_for_an_ear
 }
 
 #[test]
-fn a_failure_under_the_previous_hashing_key_ends_with_a_change_and_not_before() {
+fn a_failure_under_the_previous_hashing_key_stays_cached_until_the_password_changes() {
     let site = &mut Site::reading(OpenLdap, 5);
     assert!(site.sends(1, "early"));
     change_key(site);

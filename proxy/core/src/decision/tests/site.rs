@@ -28,7 +28,7 @@ use crate::store::{
 };
 use crate::time::Tick;
 
-/// One member and one account, whose password is "right". Its locks last ten minutes, and its failures never age.
+/// One member and one account, whose password is "right". Its lockouts last ten minutes, and its failures never expire.
 pub(super) struct Site {
     pub(super) cache: BindCache<()>,
     pub(super) accounts: Accounts,
@@ -56,7 +56,7 @@ pub(super) struct Site {
     pub(super) last: LastBind,
 }
 
-/// What the flow has said about the last bind.
+/// What the flow has reported about the last bind.
 #[derive(Default)]
 pub(super) struct LastBind {
     pub(super) unprotected: Option<UnprotectedAttempt>,
@@ -74,7 +74,7 @@ pub(super) struct LastBind {
 }
 
 impl Site {
-    /// With `directory` alone.
+    /// Returns a site with `directory` but without soft lockout.
     pub(super) fn reading(kind: Kind, threshold: u32) -> Self {
         let mut site = Self {
             cache: BindCache::new(100, fixture::policy()),
@@ -108,7 +108,7 @@ impl Site {
         site
     }
 
-    /// With the soft lockout at a threshold of 5, after a login of the owner.
+    /// Returns a site with soft lockout and a threshold of 5, after the user has logged in.
     pub(super) fn with_good_password(kind: Kind) -> Self {
         let mut site = Self::soft(kind, 5);
         assert!(site.sends(1, "right"));
@@ -197,7 +197,7 @@ impl Site {
         Read { found, server, kind: Some(self.state.directory), lockout }
     }
 
-    /// Returns the steps of a bind, but for the reads after a failure. A read that the bind can do without is a "glance".
+    /// Returns the steps of a bind, except for the reads after a failure. An optional read is listed as a "glance".
     pub(super) fn bind(&mut self, name: &str, password: &str) -> String {
         self.wait(0.01);
         self.last = LastBind::default();
@@ -301,13 +301,13 @@ impl Site {
         self.protection.soft_lockout.as_mut().unwrap().extra_guesses = extra_guesses;
     }
 
-    /// Presents a password that nobody has tried.
+    /// Sends a password that has not been tried before.
     pub(super) fn guess(&mut self, source: u8) -> String {
         self.source = source;
         self.bind("a", &format!("guess {}", self.now.0))
     }
 
-    /// Returns how many guesses a source gets before it is stopped, up to 200.
+    /// Returns how many guesses a source gets before it is blocked, up to 200.
     pub(super) fn guesses_until_stopped(&mut self, source: u8) -> usize {
         (0..200).take_while(|_| !self.guess(source).ends_with("stopped")).count()
     }

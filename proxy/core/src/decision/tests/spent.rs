@@ -1,11 +1,12 @@
-//! The failures that count although the counter does not show them.
+//! Tests of the failures that count although the directory's failure count does not show them.
 
 use std::time::Duration;
 
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
 
-/// Returns how many guesses are sent once the counter shows none of three failures, so many seconds after them.
+/// Returns how many guesses are sent when, the given number of seconds after three failures, the failure count shows
+/// none of them.
 fn after_three(mut site: Site, seconds: f64, happen: impl FnOnce(&mut Site)) -> usize {
     site.set_policy(|policy| policy.lockout = None);
     assert_eq!(site.scattered_guesses(), 3);
@@ -26,14 +27,14 @@ fn hidden(mut site: Site) -> Site {
 }
 
 #[test]
-fn an_unlock_at_the_directory_gives_the_budget_back() {
+fn an_unlock_in_the_directory_restores_the_failure_budget() {
     for kind in [OpenLdap, DirectoryServer389, FreeIpa, ActiveDirectory] {
         assert_eq!(after_three(Site::soft(kind, 5), 0.0, |_| {}), 3);
     }
 }
 
 #[test]
-fn a_failure_counts_while_it_may_be_on_its_way() {
+fn a_failure_counts_while_it_may_still_be_replicating() {
     let elsewhere = |site: &mut Site| site.server = 2;
     assert_eq!([58.0, 61.0].map(|seconds| after_three(Site::soft(OpenLdap, 5), seconds, elsewhere)), [0, 3]);
     assert_eq!([298.0, 301.0].map(|seconds| after_three(unshown(Site::soft(OpenLdap, 5)), seconds, |_| {})), [0, 3]);
@@ -43,19 +44,19 @@ fn a_failure_counts_while_it_may_be_on_its_way() {
 }
 
 #[test]
-fn a_failure_ends_with_the_window() {
+fn a_failure_no_longer_counts_after_the_observation_window() {
     let window = |site: &mut Site| site.set_policy(|policy| policy.window = Some(Duration::from_secs(100)));
     assert_eq!([101.0, 102.0].map(|seconds| after_three(hidden(Site::soft(OpenLdap, 5)), seconds, window)), [0, 3]);
 }
 
 #[test]
-fn a_failure_ends_with_a_change_that_clears_the_counter() {
+fn a_failure_no_longer_counts_after_a_change_that_clears_the_failure_count() {
     let change = |site: &mut Site| site.change("new");
     assert_eq!([OpenLdap, FreeIpa].map(|kind| after_three(hidden(Site::soft(kind, 5)), 0.0, change)), [4, 1]);
 }
 
 #[test]
-fn a_failure_ends_with_a_success_unless_a_provider_may_have_it() {
+fn a_success_clears_a_failure_unless_a_provider_may_still_count_it() {
     let logged_in = |mut site: Site| (site.sends(1, "right"), site).1;
     let login = |site: &mut Site| assert!(site.sends(1, "right"));
     assert_eq!(after_three(hidden(logged_in(Site::soft(OpenLdap, 5))), 0.0, login), 3);
@@ -64,7 +65,7 @@ fn a_failure_ends_with_a_success_unless_a_provider_may_have_it() {
 }
 
 #[test]
-fn an_unlock_ends_failures_that_the_counter_showed_late() {
+fn an_unlock_clears_failures_that_appeared_late_in_the_failure_count() {
     let shows_late = |site: &mut Site| {
         site.fail_elsewhere(3);
         assert_eq!(site.scattered_guesses(), 0);
@@ -74,7 +75,7 @@ fn an_unlock_ends_failures_that_the_counter_showed_late() {
 }
 
 #[test]
-fn failures_count_by_our_clock_while_the_directory_lists_them_as_older() {
+fn failures_count_by_the_proxys_clock_even_if_the_directory_dates_them_earlier() {
     let behind = |site: &mut Site| site.state.last_failure = Some(site.state.read_at.before(Duration::from_secs(300)));
     assert_eq!([OpenLdap, FreeIpa].map(|kind| after_three(Site::soft(kind, 5), 0.0, behind)), [0, 3]);
 }
@@ -89,7 +90,7 @@ fn the_failures_at_two_controllers_add_up() {
 }
 
 #[test]
-fn the_failures_at_a_controller_without_a_counter_count_at_the_others() {
+fn failures_at_a_controller_without_a_failure_count_also_count_at_other_controllers() {
     let elsewhere = |site: &mut Site| (site.server, site.state.failures) = (2, Some(0));
     let at = |kind| unshown(hidden(Site::soft(kind, 5)));
     assert_eq!(after_three(at(ActiveDirectory), 9_000.0, |_| {}), 0);
@@ -97,7 +98,7 @@ fn the_failures_at_a_controller_without_a_counter_count_at_the_others() {
 }
 
 #[test]
-fn a_reset_counter_ends_the_failures_that_carry_the_configured_name_of_its_controller() {
+fn a_reset_count_clears_failures_recorded_under_the_configured_name_of_its_controller() {
     let named = |name: &'static str| move |site: &mut Site| site.state.server = Some(name.into());
     assert_eq!(after_three(Site::soft(ActiveDirectory, 5), 0.0, named("first.corp.example")), 3);
 
@@ -107,20 +108,20 @@ fn a_reset_counter_ends_the_failures_that_carry_the_configured_name_of_its_contr
 }
 
 #[test]
-fn a_failure_that_active_directory_did_not_count_costs_nothing() {
+fn a_failure_that_active_directory_did_not_count_uses_no_budget() {
     let mut site = unshown(Site::soft(ActiveDirectory, 5));
     assert_eq!(site.guesses(1), 10);
 }
 
 #[test]
-fn a_change_does_not_end_the_failures_that_come_right_after_it() {
+fn a_change_does_not_clear_the_failures_that_immediately_follow_it() {
     let mut site = hidden(Site::soft(OpenLdap, 5));
     site.change_just_now("new");
     assert_eq!(site.guesses(1), 2);
 }
 
 #[test]
-fn an_old_password_that_fails_as_a_change_reaches_a_consumer_leaves_the_last_attempt_to_the_user() {
+fn an_old_password_failing_as_a_change_reaches_a_consumer_leaves_the_user_the_last_attempt() {
     let mut site = unshown(Site::soft(OpenLdap, 3));
     site.set_before_answer = Some("new");
     assert!(site.sends(1, "right"));

@@ -20,7 +20,7 @@ fn after_login(mut site: Site) -> Site {
 }
 
 #[test]
-fn a_good_password_is_sent_without_a_read_until_something_has_failed() {
+fn a_known_good_password_is_sent_without_a_read_until_something_has_failed() {
     let mut site = Site::soft(OpenLdap, 5);
     assert_eq!(site.bind("a", "right"), "read budget read send");
     assert_eq!(site.last.account_to_pin, Some(site.state.account));
@@ -34,7 +34,7 @@ fn a_good_password_is_sent_without_a_read_until_something_has_failed() {
 }
 
 #[test]
-fn a_good_password_is_sent_even_if_its_read_fails() {
+fn a_known_good_password_is_sent_even_if_its_read_fails() {
     for found in [Found::Late, Found::Unreadable] {
         let mut site = after_login(Site::soft(OpenLdap, 5));
         site.guesses(2);
@@ -44,7 +44,7 @@ fn a_good_password_is_sent_even_if_its_read_fails() {
 }
 
 #[test]
-fn members_share_the_logins_that_may_be_in_flight() {
+fn members_divide_the_limit_on_logins_in_flight_among_themselves() {
     for (threshold, members, slots) in [(2, 1, 1), (5, 1, 3), (10, 3, 2), (5, 9, 1)] {
         let mut site = after_login(Site { members, ..Site::soft(OpenLdap, threshold) });
         assert_eq!(site.bind("a", "right"), format!("slot/{slots} send"));
@@ -66,7 +66,7 @@ fn an_account_whose_logins_overlap_is_read_once_a_minute() {
 }
 
 #[test]
-fn a_good_password_takes_the_budget_lock_where_an_unseen_change_could_lock_the_account() {
+fn a_known_good_password_takes_the_budget_lock_if_an_unseen_change_could_cause_a_lockout() {
     let last = Some(UnprotectedAttempt::LastAttempt);
     let with_budget_lock = "slot/1 glance budget slot/1 glance send";
     for (kind, has_changed_before, failures, steps, unprotected) in [
@@ -91,7 +91,7 @@ fn a_good_password_takes_the_budget_lock_where_an_unseen_change_could_lock_the_a
 }
 
 #[test]
-fn only_a_good_password_goes_on_without_the_lock_on_the_budget() {
+fn only_a_known_good_password_proceeds_without_the_budget_lock() {
     let mut site = after_login(Site::soft(FreeIpa, 5));
     site.scattered_guesses();
     site.lock_result = Err(FlowError::TimedOut);
@@ -113,7 +113,7 @@ fn logins_under_different_names_take_the_lock_on_their_password() {
 }
 
 #[test]
-fn the_owner_of_a_name_is_asked_unless_the_password_has_just_succeeded_again() {
+fn the_coordinator_is_asked_unless_the_password_has_just_succeeded_repeatedly() {
     let mut site = Site { protection: Protection::default(), ..Site::reading(OpenLdap, 5) };
     assert_eq!([(); 3].map(|()| site.bind("foreign", "right")), ["owner send", "owner send", "send"]);
     assert_eq!([site.bind("foreign", "old"), site.bind("foreign", "old")], ["owner send", "remembered"]);
@@ -121,7 +121,7 @@ fn the_owner_of_a_name_is_asked_unless_the_password_has_just_succeeded_again() {
 }
 
 #[test]
-fn after_a_change_others_wait_for_logins_that_may_be_on_their_way() {
+fn after_a_change_other_binds_wait_for_logins_that_may_still_be_in_flight() {
     for (members, steps) in
         [(1, "read budget read slot/1 read send"), (2, "read budget read wait budget read slot/1 read send")]
     {
@@ -146,7 +146,7 @@ fn after_a_change_others_wait_for_logins_that_may_be_on_their_way() {
 }
 
 #[test]
-fn with_the_soft_lockout_no_password_is_tried_in_the_second_of_a_change() {
+fn with_soft_lockout_no_password_is_sent_in_the_same_second_as_a_change() {
     for (site, seconds, waited) in [
         (Site::soft(OpenLdap, 5), 0.0, 1_000),
         (Site::soft(FreeIpa, 5), 1.49, 500),
@@ -167,7 +167,7 @@ fn with_the_soft_lockout_no_password_is_tried_in_the_second_of_a_change() {
 }
 
 #[test]
-fn a_second_change_cannot_hide_in_the_modify_timestamp_of_the_first() {
+fn a_bind_waits_a_second_after_a_write_so_that_modify_timestamp_reveals_a_second_change() {
     let mut site = Site::soft(DirectoryServer389, 5);
     (site.state.changed, site.state.last_write) = (PasswordChange::Entry(site.state.read_at), Some(site.state.read_at));
     let began = site.now;
@@ -176,7 +176,7 @@ fn a_second_change_cannot_hide_in_the_modify_timestamp_of_the_first() {
 }
 
 #[test]
-fn a_change_comes_after_the_login_before_it_even_by_a_clock_that_is_behind() {
+fn a_change_is_ordered_after_the_previous_login_even_if_the_clock_is_behind() {
     let mut site = after_login(Site::reading(OpenLdap, 5));
     site.change("new");
     site.now.0 -= 3_100;
@@ -184,7 +184,7 @@ fn a_change_comes_after_the_login_before_it_even_by_a_clock_that_is_behind() {
 }
 
 #[test]
-fn a_counter_that_is_late_is_read_twice_more() {
+fn a_failure_count_that_lags_behind_is_read_up_to_two_more_times() {
     for (site, reads) in [
         (Site { counts: false, ..Site::soft(DirectoryServer389, 5) }, &[0, 50, 100][..]),
         (Site::soft(DirectoryServer389, 5), &[0]),
@@ -199,7 +199,7 @@ fn a_counter_that_is_late_is_read_twice_more() {
 }
 
 #[test]
-fn an_account_that_is_not_read_is_not_taken_for_safe() {
+fn an_account_that_could_not_be_read_is_not_assumed_to_be_safe() {
     use UnprotectedAttempt::*;
     assert_eq!(Site { found: Some(Found::Late), ..Site::soft(OpenLdap, 5) }.bind("a", "guess"), "read busy");
     assert_eq!(Site { found: Some(Found::Late), ..Site::reading(OpenLdap, 5) }.bind("a", "guess"), "read send");
@@ -236,7 +236,7 @@ fn names_without_an_account_can_be_refused() {
 }
 
 #[test]
-fn only_the_first_password_that_is_held_back_reports_the_failure_count() {
+fn only_the_first_throttled_password_reports_the_failure_count() {
     let mut site = Site::soft(OpenLdap, 5);
     site.fail_elsewhere(3);
     let began = ["one", "two"].map(|guess| (site.bind("a", guess), site.last.refusal).1);
@@ -244,7 +244,7 @@ fn only_the_first_password_that_is_held_back_reports_the_failure_count() {
 }
 
 #[test]
-fn shadow_mode_sends_everything_and_says_what_it_would_have_refused() {
+fn shadow_mode_forwards_every_bind_and_reports_what_it_would_have_rejected() {
     let mut site = Site::soft(OpenLdap, 5);
     site.protection.is_shadow = true;
     let mut bind = |name, password| {
@@ -258,7 +258,7 @@ fn shadow_mode_sends_everything_and_says_what_it_would_have_refused() {
 }
 
 #[test]
-fn a_sprayed_password_passes_only_after_a_flush_or_once_the_account_has_logged_in() {
+fn a_sprayed_password_is_forwarded_only_after_a_flush_or_once_the_account_has_logged_in() {
     let mut site = Site::soft(OpenLdap, 5);
     site.bind("b", "guess");
     site.refuses_sprays = Some(true);
@@ -270,7 +270,7 @@ fn a_sprayed_password_passes_only_after_a_flush_or_once_the_account_has_logged_i
 }
 
 #[test]
-fn neither_a_rename_nor_a_third_password_passes_for_a_flush() {
+fn neither_a_rename_nor_a_third_password_is_mistaken_for_a_flush() {
     let renamed: fn(&mut Site) = |site| {
         (site.found, site.right) = (Some(Found::Nobody), "nothing");
         site.bind("a", "right");
@@ -295,7 +295,7 @@ fn neither_a_rename_nor_a_third_password_passes_for_a_flush() {
 }
 
 #[test]
-fn a_guess_is_a_password_that_was_never_right_at_an_account_that_is_open() {
+fn spray_evidence_requires_a_never_accepted_password_and_an_account_that_is_not_locked() {
     let mut site = after_login(Site { refuses_sprays: Some(false), ..Site::soft(OpenLdap, 5) });
     let guess = Some(SprayEvidence::Guess(Some(site.state.account)));
     let evidence = |site: &mut Site, password| (site.sends(1, password), site.last.spray_evidence);
@@ -311,7 +311,7 @@ fn a_guess_is_a_password_that_was_never_right_at_an_account_that_is_open() {
 }
 
 #[test]
-fn the_time_of_a_failure_is_a_sample_of_the_clock() {
+fn a_failure_timestamp_is_used_as_a_sample_of_the_directorys_clock() {
     for counts in [true, false] {
         let mut site = Site { counts, ..Site::soft(OpenLdap, 5) };
         site.fail_elsewhere(1);
@@ -329,20 +329,20 @@ fn shadow_mode_refuses_no_sprayed_password() {
 }
 
 #[test]
-fn without_any_policy_a_password_is_sent_and_said_to_be_unprotected() {
+fn without_any_policy_a_password_is_sent_and_reported_as_unprotected() {
     let mut site = Site::soft(OpenLdap, 5);
     site.state.policy = AccountPolicy::Unknown;
     assert_eq!((site.guesses(1), site.last.unprotected), (10, Some(UnprotectedAttempt::UnknownPolicy)));
 }
 
 #[test]
-fn a_good_password_needs_no_budget_lock_while_the_counter_is_zero() {
+fn a_known_good_password_needs_no_budget_lock_while_the_failure_count_is_zero() {
     let mut site = after_login(Site::soft(FreeIpa, 2));
     assert_eq!(site.bind("b", "right"), "read password slot/1 glance send");
 }
 
 #[test]
-fn a_name_without_an_account_has_a_good_password_and_a_budget_that_a_login_renews() {
+fn a_name_without_an_account_has_a_known_good_password_and_a_budget_that_a_login_resets() {
     let mut site = after_login(Site { found: Some(Found::Nobody), ..Site::reading(OpenLdap, 5) });
     assert_eq!(site.bind("a", "right"), "send");
     site.protection.soft_lockout = Some(SoftLockout::default());
@@ -350,7 +350,7 @@ fn a_name_without_an_account_has_a_good_password_and_a_budget_that_a_login_renew
 }
 
 #[test]
-fn a_login_is_recorded_only_if_it_changes_what_the_record_knows() {
+fn a_login_is_recorded_only_if_it_adds_information_to_the_record() {
     let is_recorded = |site: &mut Site, name| {
         site.bind(name, "right");
         site.last.effects.iter().any(|effect| matches!(effect, StoreEffect::Recorded(_)))
@@ -365,13 +365,13 @@ fn a_login_is_recorded_only_if_it_changes_what_the_record_knows() {
 }
 
 #[test]
-fn a_bind_without_an_answer_is_no_failure() {
+fn a_bind_without_an_answer_does_not_count_as_a_failure() {
     let mut site = Site { answers: false, ..Site::soft(OpenLdap, 5) };
     assert_eq!((site.guesses(1), site.record().failures().count()), (10, 0));
 }
 
 #[test]
-fn the_names_that_were_read_lead_to_their_account() {
+fn the_names_that_were_read_can_be_looked_up_by_their_account() {
     let site = after_login(Site::reading(OpenLdap, 5));
     let (account, other) = (site.state.account, AccountId([9; 16]));
     assert_eq!(site.accounts.names_of(&[account]), [(account, site.cache.hasher().name_key(b"a"))]);
@@ -379,7 +379,7 @@ fn the_names_that_were_read_lead_to_their_account() {
 }
 
 #[test]
-fn a_counter_that_is_low_only_by_an_unconfirmed_clock_is_not_taken_for_safe() {
+fn a_failure_count_that_is_low_only_by_an_unconfirmed_clock_is_not_assumed_to_be_safe() {
     for (failures, doubtful, is_safe) in [(1, 2, true), (1, 3, false), (4, 0, true)] {
         let mut site = Site { counts: false, ..Site::soft(OpenLdap, 5) };
         (site.state.failures, site.state.doubtful_failures, site.state.lock) = (Some(failures), doubtful, Lock::Over);
@@ -389,7 +389,7 @@ fn a_counter_that_is_low_only_by_an_unconfirmed_clock_is_not_taken_for_safe() {
 }
 
 #[test]
-fn the_last_password_of_a_name_is_not_good_once_two_others_have_followed_it() {
+fn a_names_last_password_is_no_longer_known_good_after_two_newer_passwords() {
     let mut site = after_login(Site::soft(OpenLdap, 5));
     for password in ["second", "third"] {
         site.change(password);
@@ -399,7 +399,7 @@ fn the_last_password_of_a_name_is_not_good_once_two_others_have_followed_it() {
 }
 
 #[test]
-fn a_good_password_stays_good_when_the_record_has_it_under_a_key_that_is_gone() {
+fn a_password_stays_known_good_if_the_record_has_it_under_a_removed_hashing_key() {
     let mut site = after_login(Site::soft(OpenLdap, 5));
     let [old, new] = [3, 4].map(|byte| HashKey::from_bytes([byte; 32]));
     site.cache.set_policy(StorePolicy { keys: Keys::new(&new, Some(&old), true), ..fixture::policy() });
@@ -409,7 +409,7 @@ fn a_good_password_stays_good_when_the_record_has_it_under_a_key_that_is_gone() 
 }
 
 #[test]
-fn a_failure_that_has_waited_out_a_change_holds_until_the_next_one() {
+fn a_failure_that_waited_for_a_change_to_settle_is_cached_until_the_next_change() {
     let mut site = Site::soft(OpenLdap, 5);
     site.change_just_now("new");
     assert!(site.bind("a", "guess").contains("wait"));

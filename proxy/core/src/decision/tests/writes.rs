@@ -1,5 +1,5 @@
-//! A write through the proxy ends the remembered failures, but may only have seemed to succeed. So it renews no allowance
-//! of guesses, and gives an attempt only where no read shows the account.
+//! A write through the proxy clears the cached failures, but may only have appeared to succeed. So it does not reset
+//! the guess limit, and grants an attempt only if the account cannot be read.
 
 use std::time::Duration;
 
@@ -13,7 +13,8 @@ const WIKI: u8 = 2;
 
 type Write = fn(&mut Site);
 
-/// An unlock or a rename, and a new password. The directory changes nothing.
+/// The two kinds of writes: an unlock or a rename, and a new password. In these tests, the directory itself changes
+/// nothing.
 const WRITES: [Write; 2] = [unlock, |site| {
     site.wait(0.01);
     let _ = site.cache.password_set(b"a", site.now);
@@ -54,7 +55,7 @@ fn a_write_before_each_guess_gives_no_more_guesses() {
 }
 
 #[test]
-fn where_the_counter_is_hidden_only_a_flush_gives_an_attempt_that_may_lock() {
+fn with_a_hidden_failure_count_only_a_flush_grants_an_attempt_that_may_lock_the_account() {
     for write in WRITES {
         let mut site = Site::soft(OpenLdap, 5);
         site.state.failures = None;
@@ -71,7 +72,7 @@ fn where_the_counter_is_hidden_only_a_flush_gives_an_attempt_that_may_lock() {
 }
 
 #[test]
-fn a_name_without_an_account_gets_an_attempt_from_a_write_and_one_that_may_lock_only_from_a_flush() {
+fn for_a_name_without_an_account_a_write_grants_an_attempt_but_only_a_flush_a_risky_one() {
     for (write, found) in WRITES.into_iter().zip([Found::Nobody, Found::Unreadable]) {
         let mut site = without_account(found);
         assert_eq!(site.scattered_guesses(), 3);
@@ -85,7 +86,7 @@ fn a_name_without_an_account_gets_an_attempt_from_a_write_and_one_that_may_lock_
 }
 
 #[test]
-fn writes_do_not_keep_the_guesses_at_a_name_without_an_account_from_the_directory() {
+fn writes_do_not_extend_the_throttling_of_guesses_at_a_name_without_an_account() {
     for write in WRITES {
         let mut site = without_account(Found::Nobody);
         let mut guess = || {
@@ -97,7 +98,7 @@ fn writes_do_not_keep_the_guesses_at_a_name_without_an_account_from_the_director
 }
 
 #[test]
-fn a_write_ends_a_failure_under_every_name_and_it_goes_on_counting() {
+fn a_write_clears_a_cached_failure_under_every_name_but_it_still_counts_in_the_budget() {
     for write in WRITES {
         let mut site = Site::soft(OpenLdap, 5);
         site.state.failures = None;
@@ -110,7 +111,7 @@ fn a_write_ends_a_failure_under_every_name_and_it_goes_on_counting() {
 }
 
 #[test]
-fn a_failure_stays_ended_when_the_name_has_forgotten_the_write() {
+fn a_failure_stays_cleared_after_the_names_record_of_the_write_has_expired() {
     let mut site = Site::reading(OpenLdap, 5);
     let minute = Duration::from_secs(60);
     site.cache.set_policy(StorePolicy { ttl: minute, max_ttl: minute, ..fixture::policy() });
@@ -123,7 +124,7 @@ fn a_failure_stays_ended_when_the_name_has_forgotten_the_write() {
 }
 
 #[test]
-fn a_write_ends_a_failure_that_arrives_later() {
+fn a_write_clears_an_earlier_failure_that_reaches_the_member_later() {
     let mut site = Site::reading(OpenLdap, 5);
     assert!(site.sends(MAIL, "early"));
     let unreachable = std::mem::replace(&mut site.cache, BindCache::new(100, fixture::policy()));
@@ -133,7 +134,7 @@ fn a_write_ends_a_failure_that_arrives_later() {
 }
 
 #[test]
-fn a_state_file_takes_the_flush_of_a_new_member_for_one_and_its_write_for_none() {
+fn a_restored_block_is_ended_by_a_flush_at_the_new_member_but_not_by_a_write() {
     for is_flush in [false, true] {
         let mut site = Site::with_good_password(OpenLdap);
         assert_eq!(site.guesses_until_stopped(MAIL), 26);

@@ -1,4 +1,4 @@
-//! For how long a refusal makes a password wrong.
+//! Tests of how long a rejected password stays known-bad.
 
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
@@ -34,7 +34,7 @@ fn with(edit: fn(&mut Site)) -> impl Fn() -> Site {
 }
 
 #[test]
-fn a_counted_failure_holds_for_a_day_after_its_one_retry() {
+fn a_counted_failure_is_cached_for_a_day_after_its_single_retry() {
     let retried = with(|site| {
         assert!(site.sends(1, "old"));
         site.wait(TTL);
@@ -43,12 +43,12 @@ fn a_counted_failure_holds_for_a_day_after_its_one_retry() {
 }
 
 #[test]
-fn a_refusal_during_a_lock_is_not_remembered() {
+fn a_rejection_during_a_lockout_is_not_cached() {
     assert_eq!(sent_after(with(|site| site.state.lock = Lock::Permanent), "old", [0.0]), [true]);
 }
 
 #[test]
-fn a_failure_holds_only_for_its_ttl_if_the_password_could_become_right_unnoticed() {
+fn a_failure_is_cached_only_for_its_ttl_if_the_password_could_become_correct_unnoticed() {
     let edits: [fn(&mut Site); 2] = [|site| site.counts = false, |site| site.state.changed = PasswordChange::Never];
     for edit in edits {
         assert_eq!(sent_after(with(edit), "old", [TTL - 1.0, TTL + 1.0]), [false, true]);
@@ -56,7 +56,7 @@ fn a_failure_holds_only_for_its_ttl_if_the_password_could_become_right_unnoticed
 }
 
 #[test]
-fn a_failure_holds_briefly_after_a_change_or_for_a_good_password() {
+fn a_failure_is_cached_only_briefly_after_a_change_or_for_a_known_good_password() {
     assert_eq!(sent_after(with(|site| site.change_just_now("new")), "old", [9.0, 11.0]), [false, true]);
     let outage = with(|site| {
         site.sends(1, "right");
@@ -66,7 +66,7 @@ fn a_failure_holds_briefly_after_a_change_or_for_a_good_password() {
 }
 
 #[test]
-fn with_the_soft_lockout_a_failure_right_after_a_change_holds_until_the_next_one() {
+fn with_soft_lockout_a_failure_right_after_a_change_is_cached_until_the_next_change() {
     for kind in [OpenLdap, ActiveDirectory] {
         let mut site = Site::soft(kind, 5);
         site.change_just_now("first");
@@ -80,7 +80,7 @@ fn with_the_soft_lockout_a_failure_right_after_a_change_holds_until_the_next_one
 }
 
 #[test]
-fn a_replica_that_is_behind_does_not_make_the_new_password_stale() {
+fn a_lagging_replica_does_not_make_the_new_password_stale() {
     for mut site in [Site::reading(OpenLdap, 5), Site::soft(OpenLdap, 5)] {
         let behind = site.state.clone();
         site.change("new");
@@ -96,7 +96,7 @@ fn a_replica_that_is_behind_does_not_make_the_new_password_stale() {
 }
 
 #[test]
-fn the_former_password_fails_once_even_right_after_the_change() {
+fn the_former_password_fails_only_once_even_right_after_the_change() {
     let rotated = with(|site| {
         site.sends(1, "right");
         site.change_just_now("new");
@@ -135,7 +135,7 @@ fn a_later_failure_does_not_hide_that_the_former_password_was_restored_in_the_sa
 }
 
 #[test]
-fn the_former_password_stays_wrong_if_a_later_count_included_its_failure_before_it_expired() {
+fn the_former_password_stays_known_bad_if_a_later_count_included_its_now_expired_failure() {
     for site in [Site::reading, Site::soft] {
         for (typo_after, is_sent) in [(4.0, false), (0.1, true)] {
             let mut site = site(OpenLdap, 10);
@@ -152,7 +152,7 @@ fn the_former_password_stays_wrong_if_a_later_count_included_its_failure_before_
 }
 
 #[test]
-fn an_unseen_change_ends_earlier_failures_and_limits_later_ones_to_their_ttl() {
+fn an_unseen_change_clears_earlier_failures_and_limits_later_ones_to_their_ttl() {
     let mut site = Site::reading(OpenLdap, 10);
     assert!(site.sends(1, "right") && site.sends(1, "early"));
     site.right = "early";
@@ -162,7 +162,7 @@ fn an_unseen_change_ends_earlier_failures_and_limits_later_ones_to_their_ttl() {
 }
 
 #[test]
-fn after_two_changes_in_one_second_a_former_password_is_wrong_only_for_its_ttl_under_every_name() {
+fn after_two_changes_in_one_second_a_former_password_is_known_bad_only_for_its_ttl() {
     let mut site = Site::reading(OpenLdap, 10);
     assert!(site.bind("b", "right").ends_with("send"));
     site.change("right");
@@ -177,10 +177,10 @@ fn after_two_changes_in_one_second_a_former_password_is_wrong_only_for_its_ttl_u
 }
 
 #[test]
-fn a_good_password_that_meets_a_lock_which_a_reset_ends_before_the_read_is_refused_for_the_first_ttl() {
+fn a_known_good_password_rejected_by_a_lockout_that_a_reset_just_ended_gets_the_first_ttl() {
     let mut site = Site::reading(OpenLdap, 5);
     assert!(site.sends(1, "right"));
-    // The read shows an open account with a new version, and no failure.
+    // The read shows an account that is not locked, with a new version and no failure.
     site.change("not checked");
     site.counts = false;
     assert!(site.sends(1, "right"));
@@ -203,7 +203,7 @@ fn a_login_under_one_name_does_not_shorten_check_seconds_under_another() {
 }
 
 #[test]
-fn a_password_that_is_set_again_is_held_back_close_to_a_lock_under_a_name_where_it_has_failed() {
+fn a_password_set_again_is_throttled_near_the_threshold_under_a_name_where_it_failed() {
     let mut site = Site::reading(ActiveDirectory, 5);
     assert!(site.bind("b", "early").ends_with("send"));
     site.change("early");
@@ -217,7 +217,7 @@ fn a_password_that_is_set_again_is_held_back_close_to_a_lock_under_a_name_where_
 }
 
 #[test]
-fn a_failure_holds_under_all_names_until_a_change_or_a_flush() {
+fn a_failure_applies_to_all_names_until_a_change_or_a_flush() {
     let mut site = Site::soft(OpenLdap, 5);
     assert_eq!([site.bind("a", "old"), site.bind("b", "old")], ["read budget read send", "read wrong"]);
     assert_eq!(site.bind("b", "old"), "remembered");
@@ -229,7 +229,7 @@ fn a_failure_holds_under_all_names_until_a_change_or_a_flush() {
 }
 
 #[test]
-fn a_wrong_password_causes_one_read_in_check_seconds() {
+fn a_known_bad_password_causes_one_read_per_check_seconds() {
     let mut site = Site::reading(OpenLdap, 5);
     site.bind("a", "old");
     let steps = [1.9, 0.1, 1.9].map(|seconds| (site.wait(seconds), site.bind("a", "old")).1);
@@ -240,7 +240,7 @@ fn a_wrong_password_causes_one_read_in_check_seconds() {
 }
 
 #[test]
-fn a_stale_password_without_room_causes_no_read_for_each_try() {
+fn a_stale_password_with_no_attempt_left_does_not_cause_a_read_each_time() {
     let mut site = Site::reading(OpenLdap, 5);
     site.change_just_now("new");
     site.bind("a", "old");
@@ -253,7 +253,7 @@ fn a_stale_password_without_room_causes_no_read_for_each_try() {
 }
 
 #[test]
-fn a_stale_password_that_has_succeeded_under_another_name_is_no_longer_held_back() {
+fn a_stale_password_that_has_succeeded_under_another_name_is_no_longer_throttled() {
     let mut site = Site::reading(OpenLdap, 5);
     site.change_just_now("new");
     site.bind("a", "early");
@@ -281,7 +281,7 @@ fn a_password_that_has_failed_for_days_is_tried_once_it_is_set_again() {
 }
 
 #[test]
-fn writes_to_an_entry_do_not_let_a_slow_device_lock_it() {
+fn writes_to_an_entry_do_not_let_a_slowly_retrying_device_lock_the_account() {
     for displaced in [false, true] {
         let mut site = Site::reading(DirectoryServer389, 30);
         site.state.changed = PasswordChange::Entry(site.state.changed.time().unwrap());
@@ -294,7 +294,7 @@ fn writes_to_an_entry_do_not_let_a_slow_device_lock_it() {
 }
 
 #[test]
-fn a_failure_that_guesses_have_displaced_is_judged_by_its_name() {
+fn a_failure_evicted_from_the_record_by_guesses_is_judged_by_the_cache_of_its_name() {
     for (is_changed, is_sent) in [(true, true), (false, false)] {
         let mut site = Site::reading(OpenLdap, 30);
         site.sends(1, "old");
@@ -310,7 +310,7 @@ fn a_failure_that_guesses_have_displaced_is_judged_by_its_name() {
 }
 
 #[test]
-fn a_refusal_that_active_directory_did_not_count_holds_only_for_its_name() {
+fn a_rejection_that_active_directory_did_not_count_applies_only_to_its_name() {
     let mut site = Site { counts: false, right: "nothing", ..Site::soft(ActiveDirectory, 5) };
     (0..5).for_each(|_| _ = site.bind("FOREIGN\\a", "right"));
     site.fail_elsewhere(2);
@@ -319,7 +319,7 @@ fn a_refusal_that_active_directory_did_not_count_holds_only_for_its_name() {
 }
 
 #[test]
-fn deleted_accounts_are_no_sign_of_an_outage() {
+fn failures_of_deleted_accounts_do_not_make_the_server_suspect() {
     let mut site = Site::reading(OpenLdap, 5);
     let names = ["a", "b", "c"];
     names.iter().for_each(|name| _ = site.bind(name, "right"));
@@ -342,7 +342,7 @@ fn a_refusal_from_the_cache_does_not_prolong_a_ttl() {
 }
 
 #[test]
-fn a_change_ends_the_failure_for_the_owner_of_the_name_too() {
+fn a_change_also_clears_the_failure_at_the_coordinator_of_the_name() {
     let mut site = Site::reading(OpenLdap, 5);
     site.bind("foreign", "early");
     site.change("early");
@@ -350,7 +350,7 @@ fn a_change_ends_the_failure_for_the_owner_of_the_name_too() {
 }
 
 #[test]
-fn a_stale_password_is_sent_as_soon_as_there_is_room() {
+fn a_stale_password_is_sent_as_soon_as_an_attempt_is_available() {
     let mut site = Site::reading(FreeIpa, 5);
     (0..5).for_each(|_| _ = site.bind("a", "old"));
     site.change("old");
@@ -362,7 +362,7 @@ fn a_stale_password_is_sent_as_soon_as_there_is_room() {
 }
 
 #[test]
-fn a_name_that_is_given_to_another_account_meets_the_failures_of_that_one() {
+fn a_name_reassigned_to_another_account_is_judged_by_that_accounts_failures() {
     let mut site = Site::reading(OpenLdap, 5);
     site.bind("a", "first");
     site.state.account.0[0] += 1;
@@ -371,7 +371,7 @@ fn a_name_that_is_given_to_another_account_meets_the_failures_of_that_one() {
 }
 
 #[test]
-fn a_password_that_was_good_before_accounts_were_read_is_wrong_only_briefly() {
+fn a_password_accepted_before_account_state_tracking_is_known_bad_only_briefly() {
     let mut site = Site { protection: Protection::default(), ..Site::soft(OpenLdap, 9) };
     site.bind("a", "right");
     (site.protection, site.right) = (Site::soft(OpenLdap, 9).protection, "nothing");
@@ -380,7 +380,7 @@ fn a_password_that_was_good_before_accounts_were_read_is_wrong_only_briefly() {
 }
 
 #[test]
-fn a_success_ends_the_failures_under_the_other_names_if_its_password_is_among_them() {
+fn a_success_clears_the_failures_under_other_names_if_its_password_is_among_them() {
     for (password, purges) in [("early", 2), ("untried", 0)] {
         let mut site = Site::reading(OpenLdap, 5);
         site.bind("a", "early");
@@ -393,7 +393,7 @@ fn a_success_ends_the_failures_under_the_other_names_if_its_password_is_among_th
 }
 
 #[test]
-fn a_password_that_succeeds_under_the_version_that_refused_it_shows_that_changes_are_unseen() {
+fn a_success_under_the_version_that_rejected_the_password_reveals_unseen_changes() {
     for (counts, is_shown, is_unseen) in [(true, false, true), (true, true, false), (false, false, false)] {
         let mut site = Site { counts, ..Site::reading(OpenLdap, 5) };
         site.bind("a", "early");
@@ -408,7 +408,7 @@ fn a_password_that_succeeds_under_the_version_that_refused_it_shows_that_changes
 }
 
 #[test]
-fn a_good_password_that_fails_after_a_flush_shows_no_unseen_change() {
+fn a_known_good_password_that_fails_after_a_flush_does_not_imply_an_unseen_change() {
     let mut site = Site::reading(OpenLdap, 5);
     site.bind("a", "right");
     site.flush();
@@ -418,7 +418,7 @@ fn a_good_password_that_fails_after_a_flush_shows_no_unseen_change() {
 }
 
 #[test]
-fn the_failure_of_a_password_that_another_has_followed_leaves_the_other_one_good() {
+fn the_failure_of_a_superseded_password_leaves_its_successor_known_good() {
     let mut site = Site::soft(OpenLdap, 2);
     site.state.changed = PasswordChange::Hidden;
     assert!(site.sends(1, "right"));
@@ -430,7 +430,7 @@ fn the_failure_of_a_password_that_another_has_followed_leaves_the_other_one_good
 }
 
 #[test]
-fn a_login_that_is_refused_as_its_account_locks_is_noted_for_explain_but_stays_good() {
+fn a_login_rejected_as_its_account_locks_is_recorded_for_explain_but_stays_known_good() {
     for (seconds_since_lock, is_noted) in [(0.0, true), (5.0, false)] {
         let mut site = Site::with_good_password(OpenLdap);
         site.fail_elsewhere(5);

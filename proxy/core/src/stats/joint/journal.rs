@@ -9,9 +9,9 @@ use crate::store::NameKey;
 use crate::time::Tick;
 
 const SHARDS: usize = 16;
-/// All shards together take about 16,000 failures and 500,000 logins a second.
+/// All shards together can hold about 16,000 failures and 500,000 logins a second.
 const FAILURES_PER_SHARD: usize = 256;
-/// A flood of invented names leaves the rest to real ones.
+/// The limit for names without a known account, so that a flood of invented names leaves room for real ones.
 const FAILURES_OF_UNKNOWN_NAMES: usize = FAILURES_PER_SHARD / 4;
 const LOGINS_PER_SHARD: usize = 8_192;
 
@@ -22,7 +22,7 @@ pub(super) struct Journal([Mutex<JournalShard>; SHARDS]);
 struct JournalShard {
     logins: Vec<(Tick, NameKey)>,
     failures: Vec<(Tick, NameKey, FailedBind)>,
-    /// How many more failures of each name are wanted in this round.
+    /// How many more failures of each name are recorded in this round.
     wanted: HashTable<(NameKey, u32)>,
     has_dropped: bool,
 }
@@ -47,7 +47,7 @@ impl Journal {
         }
     }
 
-    /// Ends the round. Returns its failures, and whether some have found no room.
+    /// Ends the round. Returns its failures, and whether any were dropped for lack of room.
     pub(super) fn take(&self, logins: &mut Vec<(Tick, NameKey)>) -> (Vec<(Tick, NameKey, FailedBind)>, bool) {
         let mut failures = Vec::new();
         let mut has_dropped = false;
@@ -72,7 +72,8 @@ impl JournalShard {
         if let Some((_, wanted)) = self.wanted.find_mut(name.table_hash(), |(known, _)| known == name) {
             *wanted = wanted.saturating_sub(1);
         } else if self.wanted.len() < FAILURES_PER_SHARD {
-            // Twice the threshold proves a lockout. A device that hammers would otherwise take the room of all others.
+            // Twice the threshold is enough to prove a lockout. Without this cap, a rapidly retrying device would crowd
+            // out all others.
             let wanted = failure.map_or(0, |failure| failure.account.max_failures.saturating_mul(2));
             self.wanted.insert_unique(name.table_hash(), (*name, wanted), |(name, _)| name.table_hash());
         }

@@ -1,9 +1,9 @@
 //! Counts prevented lockouts for a whole cluster. A phone that locks its account with five tries may reach three members,
 //! and none of them sees five.
 //!
-//! The members tell each other their failed binds, and the logins that follow them. Each puts them in the same order and
-//! feeds them into a table of its own, so all find the same lockouts. The member that has received the decisive bind counts
-//! it, and the members' counts can be added up.
+//! The members send each other their failed binds, and the logins that follow them. Each member sorts them in the same
+//! order and feeds them into its own table, so all members find the same lockouts. The member that received the
+//! decisive bind counts the lockout, and the members' counts can be added up.
 
 mod journal;
 #[cfg(test)]
@@ -26,16 +26,16 @@ use crate::time::Tick;
 
 /// The interval between two calls of [`JointLockouts::collect`].
 pub const ROUND: Duration = Duration::from_millis(250);
-/// Only a login that follows a failure is told. It waits this long, because Alice may have mistyped at another member a
-/// moment before.
+/// Only a login that follows a failure is sent to the other members. It is delayed by this time, because the user may
+/// have mistyped at another member a moment before.
 const LOGIN_DELAY: Duration = Duration::from_millis(500);
 /// A bind is counted after this time, when all earlier ones should have arrived.
 const SETTLE_DELAY: Duration = Duration::from_millis(1_500);
 const MAX_UNSETTLED: usize = 65_536;
-/// So many take less than 64 KiB.
+/// This many notices take less than 64 KiB.
 pub const NOTICES_PER_MESSAGE: usize = 512;
 
-/// A bind that the other members are told of.
+/// A bind that is reported to the other members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notice {
     pub order: Order,
@@ -44,11 +44,11 @@ pub struct Notice {
     failure: Option<FailedBind>,
 }
 
-/// The place of a bind among those of all members.
+/// The position of a bind in the order of all members' binds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Order {
     at: Tick,
-    /// In doubt a login comes last, and resets the counter.
+    /// On a tie, a login sorts last, and so resets the failure count.
     is_login: bool,
     member: NodeId,
     number: u32,
@@ -65,7 +65,7 @@ struct FailedBind {
 pub struct Account {
     pub id: Option<AccountId>,
     pub max_failures: u32,
-    /// False for an invented name, but also for the first failures of somebody who has never logged in here.
+    /// False for an invented name, but also for the first failures of a user who has never logged in here.
     pub is_known: bool,
 }
 
@@ -106,7 +106,8 @@ impl JointLockouts {
     /// Notes a failed bind of this member.
     #[inline]
     pub fn failed(&self, name: &NameKey, failed: Failed, account: impl FnOnce() -> Account, now: Tick) {
-        // The directory would count nothing while the account is locked, which is most of the time for a busy phone.
+        // Skip failures while the account would be locked, because the directory would not count them. For a frequently
+        // retrying phone, that is most of the time.
         let counts = || self.lockouts.locked_until(name) <= Some(now.after(ROUND));
         self.journal.failed(name, failed, || counts().then(account), now);
     }
@@ -116,7 +117,7 @@ impl JointLockouts {
         self.journal.logged_in(name, now);
     }
 
-    /// Returns what the other members have to be told of this one's binds.
+    /// Returns the notices about this member's binds that must be sent to the other members.
     pub fn collect(&self, own: NodeId, now: Tick) -> Vec<Notice> {
         let mut timeline = self.timeline.lock();
         let (failures, has_dropped) = self.journal.take(&mut timeline.logins);
@@ -165,7 +166,7 @@ impl JointLockouts {
 
     /// Counts the binds that have waited long enough. Returns the prevented lockouts that this member has to count.
     ///
-    /// `known` is that of [`Lockouts::failed`].
+    /// `known` has the same meaning as in [`Lockouts::failed`].
     pub fn settle(
         &self,
         own: NodeId,
@@ -174,7 +175,7 @@ impl JointLockouts {
         now: Tick,
     ) -> Vec<Series> {
         let mut prevented = Vec::new();
-        // The lock is taken for each bind, because the cluster's thread must not wait for thousands.
+        // The lock is taken for each bind, because the cluster's thread must not wait for thousands of binds.
         loop {
             let mut timeline = self.timeline.lock();
             let Some(due) = timeline.unsettled.first_entry().filter(|first| first.key().at.after(SETTLE_DELAY) <= now)
@@ -199,7 +200,7 @@ impl JointLockouts {
         }
     }
 
-    /// Returns true if all binds that [`Self::collect`] has taken are told and counted.
+    /// Returns true if all binds that [`Self::collect`] has taken have been sent and counted.
     pub fn has_settled(&self, own: NodeId) -> bool {
         let timeline = self.timeline.lock();
         timeline.logins.is_empty() && timeline.unsettled.keys().all(|order| order.member != own)
@@ -222,7 +223,7 @@ impl JointLockouts {
         Snapshot { page: self.lockouts.page(first), settled_until: timeline.settled_until }
     }
 
-    /// Takes a part of another member's table. Without it, a new member would count the lockouts again that are in force.
+    /// Imports a part of another member's table. Without it, a new member would count the current lockouts again.
     pub fn restore(&self, Snapshot { page, settled_until }: Snapshot) {
         let mut timeline = self.timeline.lock();
         timeline.unsettled.retain(|order, notice| order.at > settled_until || !page.covers(&notice.name));
@@ -251,7 +252,7 @@ impl Timeline {
         notice
     }
 
-    /// Logins have more room than failures: a lost failure hides a lockout, but a lost login invents one.
+    /// Logins get more queue space than failures: a lost failure hides a lockout, but a lost login invents one.
     fn add(&mut self, notice: Notice) {
         let room = if notice.order.is_login { 2 * MAX_UNSETTLED } else { MAX_UNSETTLED };
         if self.unsettled.len() < room {

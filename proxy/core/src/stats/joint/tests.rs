@@ -78,7 +78,7 @@ fn three_members_count_as_many_lockouts_as_one_that_sees_every_bind() {
 }
 
 #[test]
-fn new_members_go_on_with_the_failures_and_locks_of_the_others() {
+fn new_members_continue_from_the_failures_and_lockouts_of_the_other_members() {
     let mut cluster = Cluster::default();
     for (member, expected) in [0, 1_000, 1_000, 1_000].into_iter().enumerate() {
         (0..1_000).for_each(|phone| (0..3).for_each(|member| cluster.fail(member, phone)));
@@ -90,7 +90,7 @@ fn new_members_go_on_with_the_failures_and_locks_of_the_others() {
 }
 
 #[test]
-fn plain_logins_and_a_hammering_device_are_hardly_told() {
+fn ordinary_logins_and_a_rapidly_retrying_device_cause_few_notices() {
     let mut cluster = Cluster::default();
     for number in 0..50_000 {
         cluster.members[0].logged_in(&name(1), cluster.now);
@@ -102,7 +102,7 @@ fn plain_logins_and_a_hammering_device_are_hardly_told() {
 }
 
 #[test]
-fn a_flood_at_real_accounts_is_cut_short_and_admitted() {
+fn a_flood_against_real_accounts_is_truncated_and_the_loss_is_reported() {
     let mut cluster = Cluster::default();
     (0..10_000).for_each(|number| cluster.fail(0, number));
     cluster.pass(250);
@@ -110,7 +110,7 @@ fn a_flood_at_real_accounts_is_cut_short_and_admitted() {
 }
 
 #[test]
-fn a_flood_of_invented_names_leaves_room_for_a_phone() {
+fn a_flood_of_invented_names_does_not_crowd_out_a_real_accounts_failures() {
     let mut cluster = Cluster::default();
     for number in 1..10_000 {
         cluster.members[0].failed(&name(number), HERE, || Account { is_known: false, ..ACCOUNT }, cluster.now);

@@ -1,4 +1,4 @@
-//! Takes over the devices of a member that leaves, and lets silent ones expire.
+//! Takes over the devices of a member that leaves, and lets inactive ones expire.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use crate::stats::days::MAX_DAYS;
 use crate::stats::ranking::{ACTIVE_FOR, Offender};
 use crate::time::Tick;
 
-/// A device is dropped after this long a silence. Its name may be a password that Alice has typed into the wrong field,
-/// and would otherwise pass from member to member for ever.
+/// A device is dropped after being inactive for this long. Its name may be a password that a user typed into the wrong
+/// field, and would otherwise pass from member to member forever.
 pub const KEPT_FOR: Duration = Duration::from_secs(MAX_DAYS as u64 * 86_400);
 
 /// What a full table has dropped.
@@ -18,7 +18,7 @@ pub const KEPT_FOR: Duration = Duration::from_secs(MAX_DAYS as u64 * 86_400);
 pub struct Losses {
     /// The latest bind that is missing.
     pub until: Option<Tick>,
-    /// The most failures of an active pair that is missing.
+    /// The highest failure count of an active pair that is missing.
     pub most_failures: u64,
 }
 
@@ -69,7 +69,7 @@ impl Offenders {
         self.forgotten_until = self.forgotten_until.max(losses.until);
     }
 
-    /// Drops the pairs that have been silent for [`KEPT_FOR`].
+    /// Drops the pairs that have been inactive for [`KEPT_FOR`].
     pub fn expire(&mut self, now: Tick) {
         self.pairs.retain(|pair| now <= pair.offender.last_seen.after(KEPT_FOR));
         if self.pairs.len() == self.counts.len() {
@@ -85,8 +85,8 @@ impl Offenders {
     }
 }
 
-/// One member has Alice's phone, which was mended last month, and another has today's typing error at the same mail
-/// server. Added up, they would look like the phone again.
+/// One member may have a phone that was fixed last month, and another today's typo at the same mail server. Added up,
+/// they would look like the phone again.
 fn is_outdated_by(earlier: &Offender, later: &Offender) -> bool {
     later.first_seen > earlier.last_seen.after(ACTIVE_FOR) && !earlier.tally.passwords.overlaps(later.tally.passwords)
 }

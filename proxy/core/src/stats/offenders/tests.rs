@@ -39,7 +39,7 @@ fn send(sketch: &mut Offenders, key: NameKey, name: &[u8], source: Source, faile
 }
 
 #[test]
-fn pairs_are_counted_apart_and_ranked() {
+fn name_and_source_pairs_are_counted_separately_and_ranked() {
     let mut sketch = Offenders::new(10);
     for now in 0..5 {
         record(&mut sketch, 1, 1, now);
@@ -55,7 +55,7 @@ fn pairs_are_counted_apart_and_ranked() {
 }
 
 #[test]
-fn passwords_are_counted_and_repeated_ones_are_not() {
+fn only_distinct_passwords_add_to_the_password_count() {
     let mut sketch = Offenders::new(10);
     let password = |number: u32| PasswordCounter::one(&Digest(key(number).0));
     for number in 0..600_u32 {
@@ -69,7 +69,7 @@ fn passwords_are_counted_and_repeated_ones_are_not() {
 }
 
 #[test]
-fn a_crowd_does_not_hide_a_repeating_device() {
+fn a_flood_of_other_names_does_not_hide_a_repeating_device() {
     let mut sketch = Offenders::new(100);
     for now in 0..20_000 {
         record(&mut sketch, 1_000_000 + now as u32, 1, now);
@@ -85,7 +85,7 @@ fn a_crowd_does_not_hide_a_repeating_device() {
 }
 
 #[test]
-fn the_table_knows_up_to_when_it_has_lost_binds() {
+fn the_table_reports_the_time_up_to_which_it_has_lost_binds() {
     let mut sketch = Offenders::new(2);
     record(&mut sketch, 1, 1, 5);
     record(&mut sketch, 2, 1, 6);
@@ -95,7 +95,7 @@ fn the_table_knows_up_to_when_it_has_lost_binds() {
 }
 
 #[test]
-fn a_full_table_drops_silent_pairs_first_and_is_exact_again_a_day_after_a_flood() {
+fn a_full_table_drops_inactive_pairs_first_and_is_exact_again_a_day_after_a_flood() {
     let mut table = Offenders::new(4);
     (0..400).for_each(|name| record(&mut table, name, 1, name.into()));
     for now in 40 * DAY..40 * DAY + 8 {
@@ -108,7 +108,7 @@ fn a_full_table_drops_silent_pairs_first_and_is_exact_again_a_day_after_a_flood(
 }
 
 #[test]
-fn after_a_silent_day_only_another_password_begins_the_counts_anew() {
+fn after_an_inactive_day_only_a_different_password_restarts_the_counts() {
     let mut table = Offenders::new(4);
     let counts = [(1, 0), (1, 7 * DAY), (2, 8 * DAY), (3, 10 * DAY)].map(|(password, now)| {
         send(&mut table, key(1), b"cn=1", source(1), Failed::Here(PasswordCounter::one(&Digest([password; 16]))), now);
@@ -119,7 +119,7 @@ fn after_a_silent_day_only_another_password_begins_the_counts_anew() {
 }
 
 #[test]
-fn a_device_makes_two_audit_events_in_an_interval_however_often_it_tries() {
+fn a_device_causes_two_audit_events_in_an_interval_regardless_of_its_attempts() {
     let (mut table, mut counts) = (Offenders::new(10), Vec::new());
     for second in 0..=60 {
         for bind in 0..16 {
@@ -134,7 +134,7 @@ fn a_device_makes_two_audit_events_in_an_interval_however_often_it_tries() {
 }
 
 #[test]
-fn the_devices_beyond_the_limit_of_one_reading_come_first_in_the_next() {
+fn devices_beyond_the_limit_of_one_audit_batch_come_first_in_the_next() {
     let mut table = Offenders::new(10);
     let readings = [0, 1].map(|now| {
         (0..3).for_each(|host| record(&mut table, 1, host, now));
@@ -160,7 +160,7 @@ fn the_count_of_an_unlisted_pair_is_bounded() {
 proptest! {
     /// Tests the limits that [`Offenders`] guarantees, with few pairs that repeat and many that do not.
     #[test]
-    fn counts_are_right_to_within_the_stated_error(
+    fn counts_are_accurate_to_within_the_stated_error(
         streams in vec((1_usize..12, vec((0_u32..24, 0_u32..3), 0..400)), 1..5),
         limit in 0_usize..40,
     ) {
@@ -198,7 +198,7 @@ proptest! {
 }
 
 #[test]
-fn long_names_are_cut() {
+fn long_names_are_truncated() {
     let mut sketch = Offenders::new(1);
     send(&mut sketch, key(1), &[b'x'; 5000], Source::local(), HERE, 0);
     assert_eq!(top(&sketch, 1)[0].name.len(), 512);
@@ -230,7 +230,7 @@ fn inherited_binds_are_added_and_get_no_second_audit_event() {
 }
 
 #[test]
-fn a_mended_phone_is_not_added_to_a_later_typing_error_whoever_inherits() {
+fn a_fixed_devices_counts_are_not_merged_with_a_later_typo_whichever_member_inherits() {
     let table = |password, tries, at| {
         let mut table = Offenders::new(10);
         let failed = Failed::Here(PasswordCounter::one(&Digest([password; 16])));
@@ -245,7 +245,7 @@ fn a_mended_phone_is_not_added_to_a_later_typing_error_whoever_inherits() {
 }
 
 #[test]
-fn a_silent_device_displaces_no_active_one_and_expires() {
+fn an_inactive_device_evicts_no_active_one_and_eventually_expires() {
     let mut leaver = Offenders::new(10);
     (1..=2).for_each(|name| record(&mut leaver, name, 1, 5));
     let mut heir = Offenders::new(2);

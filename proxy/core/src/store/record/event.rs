@@ -35,7 +35,7 @@ pub struct AccountFact {
     pub event: AccountEvent,
 }
 
-/// Of two events about the same subject the greater one wins, which is the later one.
+/// Of two events about the same subject, the record keeps the greater one, which is the later one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AccountEvent {
     pub at: Tick,
@@ -46,8 +46,8 @@ pub struct AccountEvent {
 pub enum EventKind {
     /// Somebody logged in under this name.
     LoggedInAs(NameKey),
-    /// This name belongs to the account, and a password has failed under it or was held back. It is a kind of its own
-    /// so that an attacker who tries many spellings cannot displace the names under which Alice logs in.
+    /// This name belongs to the account, and a password has failed under it or was throttled. It is a separate event
+    /// kind so that an attacker who tries many spellings cannot displace the names under which Alice logs in.
     Named(NameKey),
     Succeeded {
         password: PasswordTag,
@@ -56,10 +56,10 @@ pub enum EventKind {
     Failed(FailedAttempt),
     HeldBack {
         presented: PresentedPassword,
-        /// How often it was held back. 0 from a member that does not count that.
+        /// How often the password was throttled. 0 if the event comes from a member that does not count this.
         tries: u8,
     },
-    /// The soft lockout began to hold passwords back, at so many failures.
+    /// Soft lockout began to throttle passwords, at the given failure count.
     HoldBegan {
         spent: u32,
     },
@@ -67,15 +67,16 @@ pub enum EventKind {
     ChangedUnseen(PasswordVersion),
     /// A flush. In state files of builds up to 0.3.0, it may also stand for a write through a member.
     FailuresForgotten,
-    /// A read showed this version for the first time, so the good passwords may be outdated.
+    /// A read showed this version for the first time, so the known-good passwords may be outdated.
     Changed(PasswordVersion),
     Guesses(GuessCount),
     PreventedLock(PreventedLock),
     GuessingSource(GuessingSource),
     /// A read showed that the guesses so far no longer count: the directory's counter was reset, or the password changed.
     CounterReset,
-    /// A password was refused just as the account became locked. Only `explain` uses it. The directory may have counted
-    /// the failure, or may have refused the right password for the lock, so it is no [`Self::Failed`].
+    /// A password was rejected just as the account became locked. Only `explain` uses it. The directory may have
+    /// counted the failure, or may have rejected the correct password because of the lockout, so it is not a
+    /// [`Self::Failed`].
     RefusedAtLock,
 }
 
@@ -86,7 +87,8 @@ pub struct PresentedPassword {
     pub source: SourceTag,
     /// The account's password version at that time, if it was read.
     pub version: Option<PasswordVersion>,
-    /// True if it was stale, or has failed and then come as often as the threshold. Such a password comes from a device.
+    /// True if the password was stale, or has failed and was then retried as many times as the lockout threshold. Such
+    /// a password comes from a device.
     pub is_stale: bool,
 }
 
@@ -107,26 +109,26 @@ pub struct FailedAttempt {
 }
 
 impl FailedAttempt {
-    /// Returns the event that replaces this failure of the time `at`, as if its TTL were over. It still counts, because
-    /// the directory may have counted it.
+    /// Returns a replacement for this failure, which was recorded at `at`, with its TTL ended. The failure still
+    /// counts, because the directory may have counted it.
     pub(in crate::store) fn ended(self, at: Tick, now: Tick) -> AccountEvent {
         AccountEvent { at: at.next(), kind: EventKind::Failed(Self { validity: Validity::ForTtl, until: now, ..self }) }
     }
 }
 
-/// For how long a failure holds under the other names of its account. A change of the account ends each of them.
+/// How long a failure applies to the other names of its account. A change to the account ends every kind of validity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Validity {
     /// The name may have been at fault, and not the password.
     ThisNameOnly,
     ForTtl,
-    /// The former password failed right after a change, and a second change could carry the same time. It holds until
-    /// the next change once something shows that there was no second one.
+    /// The old password failed right after a change, and a second change could have the same timestamp. Once a second
+    /// change is ruled out, the failure stays valid until the next change.
     Settling,
     UntilChange,
 }
 
-/// Stands for the name of a directory server. Never 0.
+/// A compact identifier for the name of a directory server. Never 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ServerTag(pub u32);
 
@@ -137,7 +139,7 @@ impl ServerTag {
     }
 }
 
-/// The tags by which failures name the server that has answered a read.
+/// The tags that identify, in recorded failures, the server that answered an account read.
 ///
 /// Several domain controllers may stand behind one configured name, so a failure gets the name that the controller gives
 /// itself. State files of the build d4ffb41 have the configured name instead, and a proxy without `softLockout` writes it
@@ -178,7 +180,8 @@ impl EventKind {
             Self::LoggedInAs(_) | Self::Failed(_) => 16,
             Self::Named(_) => 32,
             Self::Guesses(_) | Self::GuessingSource(_) => 64,
-            // So many guesses may come between two tries of the owner without displacing her first try.
+            // Up to this many guesses can arrive between two attempts by the user without displacing the user's first
+            // attempt.
             Self::HeldBack { .. } => 1024,
         }
     }
@@ -187,7 +190,7 @@ impl EventKind {
         std::mem::discriminant(self) == std::mem::discriminant(other)
     }
 
-    /// Returns true if a record keeps only one of the two.
+    /// Returns true if both events are about the same subject, so that a record keeps only one of them.
     pub(super) fn has_subject_of(&self, other: &Self) -> bool {
         match (self, other) {
             (
@@ -200,13 +203,14 @@ impl EventKind {
         }
     }
 
-    /// Returns true for a failure that has come from the state file without its password. It stays at this member:
-    /// the others have the original or a blank of their own, and would count the failure twice.
+    /// Returns true for a *blank*: a failure that was restored from the state file without its password hash. It is not
+    /// sent to other members, which have the original or their own blank and would count the failure twice.
     pub(in crate::store) fn is_blank(&self) -> bool {
         matches!(self, Self::Failed(failed) if failed.presented.password.is_blank())
     }
 
-    /// Returns true if this is a blank of `original`. Their times may differ, because restoring a file shifts them.
+    /// Returns true if this is a copy of `original` that was restored without its password hash. Their times may
+    /// differ, because restoring a file shifts them.
     pub(super) fn is_blank_of(&self, original: &Self) -> bool {
         let (Self::Failed(one), Self::Failed(other)) = (self, original) else { return false };
         let key = |it: &FailedAttempt| (it.presented.source, it.presented.version, it.spent);
@@ -217,8 +221,8 @@ impl EventKind {
         matches!(self, Self::HeldBack { .. })
     }
 
-    /// Returns true for the events that a full table gives up only with their whole record. Without them, a guesser who
-    /// fills the table would have no limit.
+    /// Returns true for the events that a full table evicts only together with their whole record. Without them, an
+    /// attacker who fills the table could guess without limit.
     pub(super) fn is_evicted_last(&self) -> bool {
         matches!(self, Self::Guesses(_) | Self::PreventedLock(_) | Self::CounterReset)
     }

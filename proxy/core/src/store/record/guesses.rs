@@ -8,18 +8,19 @@ use crate::store::origin::Origin;
 use crate::store::source::Source;
 use crate::time::Tick;
 
-/// The guesses that one member has kept from the directory.
+/// The guesses that one member has throttled instead of forwarding them to the directory.
 ///
-/// Gossip does not travel with the lock on the account. If all members raised one count, a member that has not heard
-/// the latest number would overwrite it. So each keeps its own, and they are added up.
+/// Gossip is not synchronized with the cluster lock on the account. If all members incremented one count, a member that
+/// has not received the latest value would overwrite it. So each member keeps its own count, and the counts are added
+/// up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GuessCount {
     pub member: Origin,
-    /// The time of the first of them.
+    /// The time of the first counted guess.
     pub since: Tick,
     pub guesses: u32,
     pub last_password: PasswordTag,
-    /// The newest failure or change of the password that the directory had shown by then.
+    /// The time of the newest failure or password change that the directory had reported when the count began.
     pub newest_shown: Option<DirectoryTime>,
 }
 
@@ -28,23 +29,23 @@ pub struct GuessCount {
 pub struct PreventedLock {
     pub began: Tick,
     pub until: Tick,
-    /// The newest password version that a read had shown when it began or was ended.
+    /// The newest password version that a read had shown when the prevented lockout began or was ended.
     pub version: Option<PasswordVersion>,
     /// The time of the change that had led to that version.
     pub changed: Option<DirectoryTime>,
     /// False if the proxy cannot know that the directory would have locked.
     pub stops_sources: bool,
-    /// True once a bind was refused because all sources are stopped.
+    /// True once a bind was rejected because all sources are blocked.
     pub has_stopped_all: bool,
 }
 
-/// A source from which guesses have come during a prevented lock.
+/// A source from which guesses have come during a prevented lockout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct GuessingSource {
     pub source: Source,
-    /// Counted only up to the number that can stop it.
+    /// The source's guesses, counted only up to the number that can get it blocked.
     pub guesses: u8,
-    /// True once a bind was refused because it is stopped.
+    /// True once a bind was rejected because this source is blocked.
     pub was_stopped: bool,
 }
 

@@ -19,12 +19,13 @@ pub use super::source::SourceTag;
 use crate::account::PasswordVersion;
 use crate::time::Tick;
 
-/// Events are kept for this time, except those about right passwords.
+/// Events are kept for this time, except those about correct passwords.
 pub(super) const EVENT_RETENTION: Duration = Duration::from_secs(2 * 86_400);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Record {
-    /// The oldest first, but the passwords that were held back last: they are many, and few questions need them.
+    /// Sorted oldest first, except that the events of throttled passwords come last, because they are numerous and few
+    /// lookups need them.
     events: Vec<AccountEvent>,
 }
 
@@ -36,10 +37,10 @@ pub struct GoodPassword {
     pub version: Option<PasswordVersion>,
 }
 
-/// A password that was not sent.
+/// A password that was throttled instead of being sent to the directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeldPassword {
-    /// The last time.
+    /// The last time that the password was throttled.
     pub at: Tick,
     pub presented: PresentedPassword,
     pub tries: u8,
@@ -50,7 +51,7 @@ impl Record {
         self.events.is_empty()
     }
 
-    /// Returns false if the record has this event, or later ones in its place.
+    /// Returns false if the record already has this event, or newer events that supersede it.
     fn add(&mut self, new: AccountEvent) -> bool {
         if matches!(new.kind, EventKind::Failed(_)) && !self.settle_blanks(&new.kind) {
             return false;
@@ -77,7 +78,8 @@ impl Record {
         true
     }
 
-    /// Keeps a blank failure from repeating or displacing a real one. Returns false if `new` must not be added.
+    /// Keeps a blank failure (one restored without its password hash) from duplicating or displacing a real one.
+    /// Returns false if `new` must not be added.
     fn settle_blanks(&mut self, new: &EventKind) -> bool {
         let is_full = self.failures().count() >= new.limit();
         if new.is_blank() {
@@ -92,17 +94,17 @@ impl Record {
         true
     }
 
-    /// Returns the other events, and those of passwords that were held back.
+    /// Splits the events into two slices: all other events, and those of throttled passwords.
     fn parts(&self) -> (&[AccountEvent], &[AccountEvent]) {
         self.events.split_at(self.events.partition_point(|event| !event.kind.is_held_back()))
     }
 
-    /// Returns all events but those of passwords that were held back, the oldest first.
+    /// Returns all events but those of throttled passwords, the oldest first.
     fn without_held_back(&self) -> std::slice::Iter<'_, AccountEvent> {
         self.parts().0.iter()
     }
 
-    /// The latest first.
+    /// Returns the events since the last success, the latest first.
     fn since_last_success(&self) -> impl Iterator<Item = &AccountEvent> {
         self.without_held_back().rev().take_while(|event| !matches!(event.kind, EventKind::Succeeded { .. }))
     }
@@ -111,7 +113,7 @@ impl Record {
         self.without_held_back().rev().find_map(|event| Some((event.at, pick(&event.kind)?)))
     }
 
-    /// Returns the names that are known to lead to the account. One may come twice.
+    /// Returns the names that are known to lead to the account. A name may appear twice.
     pub fn names(&self) -> impl Iterator<Item = NameKey> {
         self.without_held_back().filter_map(|event| event.kind.name())
     }
@@ -146,7 +148,7 @@ impl Record {
         })
     }
 
-    /// Returns the events that end the failures which may still make a password wrong.
+    /// Returns the events that would end every failure that can still make a password known-bad.
     pub(super) fn ends_of_failures(&self, now: Tick) -> impl Iterator<Item = AccountEvent> {
         let holds = move |failed: &FailedAttempt| match failed.validity {
             _ if self.good_password(PasswordTags { current: failed.presented.password, previous: None }).is_some() => {
@@ -159,7 +161,7 @@ impl Record {
         self.failures().filter(move |(_, failed)| holds(failed)).map(move |(at, failed)| failed.ended(at, now))
     }
 
-    /// Returns the passwords that were held back, the latest first.
+    /// Returns the passwords that were throttled, the latest first.
     pub fn held_back(&self) -> impl Iterator<Item = HeldPassword> {
         self.parts().1.iter().rev().filter_map(|event| match event.kind {
             EventKind::HeldBack { presented, tries } => Some(HeldPassword { at: event.at, presented, tries }),
@@ -167,19 +169,19 @@ impl Record {
         })
     }
 
-    /// Returns when this password was last held back.
+    /// Returns when this password was last throttled.
     pub fn held(&self, password: PasswordTags) -> Option<HeldPassword> {
         self.held_back().find(|held| password.has(held.presented.password))
     }
 
-    /// Returns the passwords that failed or were held back since the last success.
+    /// Returns the passwords that failed or were throttled since the last success.
     pub fn attempts_since_success(&self) -> impl Iterator<Item = PresentedPassword> {
         let success = self.last_success();
         let held_back = self.held_back().take_while(move |held| Some(held.at) >= success).map(|held| held.presented);
         held_back.chain(self.since_last_success().filter_map(|event| event.kind.presented().copied()))
     }
 
-    /// Returns true if no password has failed or was held back since the last success.
+    /// Returns true if no password has failed or was throttled since the last success.
     pub(crate) fn has_no_attempts_since_success(&self) -> bool {
         self.attempts_since_success().next().is_none()
     }
@@ -202,8 +204,8 @@ impl Record {
     }
 
     /// Returns the failure of a password under one password version, unless it has succeeded since. Replicas may show
-    /// different versions: Alice's new password may fail at one that is behind, and that must not make it wrong at the
-    /// others.
+    /// different versions: Alice's new password may fail at a replica that lags, and that must not make it known-bad at
+    /// the others.
     pub(crate) fn failure_under(
         &self,
         password: PasswordTags,
@@ -268,17 +270,17 @@ impl Record {
     }
 
     /// Returns the last flush of this account or name. `flush --all` is left out, or it would give every account that
-    /// is under attack one more attempt beyond its budget, and its guesser a new allowance.
+    /// is under attack one more attempt beyond its budget, and reset its guess limit.
     pub fn failures_forgotten_at(&self) -> Option<Tick> {
         self.latest(|kind| (*kind == EventKind::FailuresForgotten).then_some(())).map(|(at, ())| at)
     }
 
-    /// Returns when a password was last refused just as the account became locked.
+    /// Returns when a password was last rejected just as the account became locked.
     pub fn refused_at_lock(&self) -> Option<Tick> {
         self.latest(|kind| (*kind == EventKind::RefusedAtLock).then_some(())).map(|(at, ())| at)
     }
 
-    /// Returns since when passwords have been held back at `spent` failures, without a success or a failure in between.
+    /// Returns when throttling began at `spent` failures, if there has been no success or failure since.
     pub(crate) fn hold_began(&self, spent: u32) -> Option<Tick> {
         let is_answer =
             |event: &&AccountEvent| matches!(event.kind, EventKind::Succeeded { .. } | EventKind::Failed(_));
@@ -287,7 +289,7 @@ impl Record {
     }
 }
 
-/// What the limit on guessing asks.
+/// Lookups for the guess limit.
 impl Record {
     pub(crate) fn guess_counts(&self) -> impl Iterator<Item = (Tick, GuessCount)> {
         self.without_held_back().filter_map(|event| match event.kind {
@@ -296,13 +298,13 @@ impl Record {
         })
     }
 
-    /// Returns the last one, which may be over.
+    /// Returns the latest prevented lockout, which may have ended.
     #[inline]
     pub(crate) fn prevented_lock(&self) -> Option<(Tick, PreventedLock)> {
         self.latest(|kind| if let EventKind::PreventedLock(lock) = kind { Some(*lock) } else { None })
     }
 
-    /// Returns the sources that have guessed during this lock.
+    /// Returns the sources that have guessed during this prevented lockout.
     pub(crate) fn guessing_sources(&self, lock: &PreventedLock) -> impl Iterator<Item = (Tick, GuessingSource)> {
         let began = lock.began;
         self.without_held_back().rev().take_while(move |event| event.at > began).filter_map(|event| match event.kind {
@@ -345,7 +347,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn order_and_repetition_do_not_matter(
+        fn merging_events_gives_the_same_record_in_any_order_and_with_duplicates(
             (events, shuffled) in proptest::collection::vec(event(), 0..120)
                 .prop_flat_map(|events| (Just(events.clone()), Just(events).prop_shuffle()))
         ) {

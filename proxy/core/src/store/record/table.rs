@@ -10,11 +10,12 @@ use crate::store::key::NameKey;
 use crate::store::slab::{ClockHand, Slab};
 use crate::time::Tick;
 
-/// The most events of all accounts. A login and its name are two.
+/// The maximum number of events across all accounts. A login and its name count as two.
 const MAX_ACCOUNT_EVENTS: usize = 200_000;
-/// The most events of names without an account. Anybody can make up such names, so they cannot displace accounts.
+/// The maximum number of events for names without an account. Any client can invent such names, so they have a separate
+/// limit and cannot displace accounts.
 const MAX_NAME_EVENTS: usize = 20_000;
-/// In a full table, a record with more events than this gives up one of its own for each new one.
+/// In a full table, a record with more events than this evicts one of its own events for each new one.
 const FAIR_SHARE_OF_EVENTS: usize = 16;
 
 #[derive(Clone, Debug)]
@@ -73,7 +74,7 @@ impl Records {
         }
     }
 
-    /// Drops all events whose time matters, because the clock has jumped.
+    /// Drops all time-sensitive events after the clock has jumped.
     pub(in crate::store) fn after_clock_jump(&mut self) {
         for table in [&mut self.accounts, &mut self.names] {
             (0..table.slab.slots()).for_each(|slot| table.retain(slot, |event| event.kind.never_expires()));
@@ -111,7 +112,7 @@ fn is_kept(event: &AccountEvent, now: Tick) -> bool {
     event.kind.never_expires() || now < event.at.after(EVENT_RETENTION)
 }
 
-/// Returns the events that a full table may take from the record one by one, with their places.
+/// Returns the events that a full table may evict individually from the record, with their indexes.
 fn evictable(record: &Record) -> impl Iterator<Item = (usize, &AccountEvent)> {
     record.events.iter().enumerate().filter(|(_, event)| !event.kind.is_evicted_last())
 }
@@ -143,7 +144,7 @@ impl RecordTable {
     }
 
     /// Removes at least one event. Large records give up single events first, so that a brute-force attack on one
-    /// account does not make the members forget the good passwords of others.
+    /// account does not make the members forget the known-good passwords of other accounts.
     fn make_room(&mut self, grown: u32) {
         self.evicted += 1;
         let length = |slot| self.slab.get(slot).map_or(0, |(_, record)| evictable(record).count());
@@ -158,7 +159,7 @@ impl RecordTable {
         };
         let Some((has_spare, slot)) = victim else { return };
         self.edit(slot, |record| {
-            // The kind with the highest limit is the one of which a single event matters least.
+            // Evict from the kind with the highest limit, where a single event matters least.
             let least = evictable(record).min_by_key(|(_, event)| Reverse(event.kind.limit()));
             match least.map(|(place, _)| place).filter(|_| has_spare) {
                 Some(place) => drop(record.events.drain(place..=place)),
@@ -173,7 +174,7 @@ impl RecordTable {
         }
     }
 
-    /// The only way to change a record, so that the count and the indexes follow.
+    /// The only way to change a record, so that the count and the indexes stay up to date.
     fn edit<R>(&mut self, slot: u32, change: impl FnOnce(&mut Record) -> R) -> Option<R> {
         let (record_key, record) = self.slab.get_mut(slot)?;
         let (record_key, record) = (*record_key, Arc::make_mut(record));
@@ -227,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn guesses_at_one_account_displace_no_other() {
+    fn guesses_at_one_account_do_not_evict_other_accounts() {
         let mut table = RecordTable::new(300);
         (0..100).for_each(|number| log_in(&mut table, number));
         for number in 0..5_000 {
@@ -237,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn the_count_of_guesses_outlasts_the_guesses_in_a_full_table() {
+    fn a_full_table_evicts_individual_guesses_but_keeps_the_guess_count() {
         let mut table = RecordTable::new(300);
         (0..20).for_each(|number| log_in(&mut table, number));
         let attacked = RecordKey::Account(AccountId(bytes(7)));
@@ -259,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn made_up_names_displace_no_account() {
+    fn nonexistent_names_do_not_evict_accounts() {
         let mut records = Records { accounts: RecordTable::new(10), names: RecordTable::new(10) };
         log_in(&mut records.accounts, 1);
         for number in 2..1_000 {
@@ -273,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_table_forgets_an_account_with_its_names() {
+    fn a_full_table_evicts_an_account_together_with_its_names() {
         let mut table = RecordTable::new(100);
         (0..1_000).for_each(|number| log_in(&mut table, number));
         assert!(table.events <= 100 && table.by_name.len() <= table.by_key.len(), "{table:?}");

@@ -28,7 +28,7 @@ fn is_sprayed(sprays: &Sprays, second: u32) -> bool {
 }
 
 #[test]
-fn only_different_accounts_within_the_window_count() {
+fn only_failures_of_distinct_accounts_within_the_window_count_as_spraying() {
     let mut sprays = Sprays::new(RULES, None);
     spray(&mut sprays, WINTER, 0..5, 0);
     (0..3).for_each(|_| spray(&mut sprays, WINTER, 5..9, 599));
@@ -45,7 +45,7 @@ fn only_different_accounts_within_the_window_count() {
 }
 
 #[test]
-fn failures_and_refusals_keep_a_password_sprayed_and_hits_do_not() {
+fn failures_and_rejections_extend_a_passwords_sprayed_status_but_successes_do_not() {
     let mut sprays = Sprays::new(RULES, None);
     spray(&mut sprays, WINTER, 0..10, 0);
     spray(&mut sprays, WINTER, 10..11, 599);
@@ -105,7 +105,7 @@ mod slow {
 
     #[test]
     #[ignore = "make test-slow"]
-    fn a_million_random_passwords_displace_no_sprayed_one_and_the_tables_stay_small() {
+    fn a_million_random_passwords_evict_no_sprayed_password_and_the_tables_stay_small() {
         let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(1);
         let (mut sprays, summer) = (Sprays::new(RULES, None), PasswordHash(8));
         let binds: Vec<_> = (0..3 * REFUSED_NAMES_PER_GENERATION as u32).map(bind).collect();

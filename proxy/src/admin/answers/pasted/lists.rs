@@ -2,7 +2,8 @@
 
 /// The separators in a column or a row of a spreadsheet, and between the recipients in Outlook.
 pub(super) const BETWEEN_ENTRIES: &[char] = &['\n', '\t', ';'];
-/// The same and the comma, which is tried separately because it may be part of a name, as in `Moreau, Alice`.
+/// The same separators plus the comma, which is tried separately because it may be part of a name, as in `Moreau,
+/// Alice`.
 pub(super) const WITH_COMMA: &[char] = &['\n', '\t', ';', ','];
 
 const ENCLOSING: [(char, char); 5] = [('"', '"'), ('“', '”'), ('<', '>'), ('(', ')'), ('[', ']')];

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use bindproxy_core::store::ShortHash;
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 
-/// The most words of a name that are searched for.
+/// The maximum number of words of a name that are searched for.
 const MAX_WORDS: usize = 8;
 const QUOTES: [(char, char); 6] = [('"', '"'), ('\'', '\''), ('“', '”'), ('„', '“'), ('‘', '’'), ('`', '`')];
 const BRACKETS: [(char, char); 3] = [('<', '>'), ('[', ']'), ('(', ')')];
@@ -55,7 +55,7 @@ impl Pasted {
         self.name.trim_end_matches(SENTENCE_ENDS).parse().ok()
     }
 
-    /// Returns true if the name is a mail address, and text beside it was dropped. That text is usually the owner's
+    /// Returns true if the name is a mail address, and text beside it was dropped. That text is usually the user's
     /// display name, but in `Dave Lind, Alice Moreau <alice@corp.example>` it names a second person.
     pub(super) fn has_text_beside_address(&self) -> bool {
         let is_address = self.name.contains('@') && !self.name.contains(['=', ' ']);
@@ -244,7 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_feed_in_a_path_may_be_part_of_the_name() {
+    fn a_line_feed_in_a_canonical_name_may_be_part_of_the_name() {
         assert_eq!(Pasted::new("a.test/Users\nalice\n").spellings(), ["a.test/Users alice", "a.test/Users\nalice"]);
         assert_eq!(Pasted::new("Alice\nMoreau").spellings(), ["Alice Moreau"]);
     }
@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_is_not_taken_for_one_of_its_names() {
+    fn a_pasted_list_is_not_mistaken_for_one_of_its_names() {
         for (raw, listed) in [
             ("To: Al <a@x>; \"B, Bo\" <b@x>", &["a@x", "b@x"][..]),
             ("a@x\r\nmailto:b@x", &["a@x", "b@x"]),
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_a_sentence_is_left_out_in_a_second_reading() {
+    fn trailing_sentence_punctuation_is_removed_as_a_fallback() {
         for raw in ["a@x.", "Al <a@x>.\n", "“a@x”?", "\"a@x.\"", "a@x..."] {
             assert_eq!(Pasted::new(raw).without_full_stop().map(|it| it.name).as_deref(), Some("a@x"), "{raw:?}");
         }
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_has_other_spellings() {
+    fn alternative_spellings_are_derived_from_a_pasted_name() {
         assert_eq!(Pasted::new("O’Neé").spellings(), ["O’Neé", "O’Nee\u{301}", "O'Neé", "O'Nee\u{301}"]);
         assert_eq!(Pasted::new("Moreau, Alice").rewritten(), ["Alice Moreau"]);
         assert_eq!(Pasted::new("Alice Moreau").rewritten(), ["Moreau, Alice"]);

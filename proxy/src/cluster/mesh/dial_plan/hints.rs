@@ -8,7 +8,7 @@ use bindproxy_core::cluster::message::{Introduction, NodeId};
 use bindproxy_core::cluster::wire::MAX_INTRODUCTIONS;
 use bindproxy_core::time::ProcessTick;
 
-/// Room for a whole list of introductions beside as many lost members.
+/// Room for a full list of introductions plus the same number of lost members.
 pub(super) const MAX_HINTS: usize = 2 * MAX_INTRODUCTIONS;
 
 /// The longest partition after which members find each other without discovery.
@@ -21,8 +21,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 enum Origin {
     /// Dialled once. If the member is still there, it is introduced again.
     Introduced,
-    /// The member was reached there, and has gone without a goodbye. Dialled again and again, because the member that
-    /// introduced it may have left by the time a partition heals.
+    /// The member was reached at this address, and disappeared without a goodbye message. It is dialled repeatedly,
+    /// because the member that introduced it may have left by the time a partition heals.
     Lost,
 }
 
@@ -30,8 +30,8 @@ enum Origin {
 enum Stage {
     Waiting(ProcessTick),
     Dialling,
-    /// Another process answers there. It is left alone: a pod of another cluster may have got the address, and would
-    /// warn of every call.
+    /// Another process answers at this address, so it is no longer dialled. A pod of another cluster may have received
+    /// the address, and would log a warning for every connection.
     Wrong,
 }
 
@@ -65,7 +65,8 @@ impl Hints {
         self.insert(address, Hint { node, origin: Origin::Lost, since: now, stage });
     }
 
-    /// In a full table it replaces the oldest hint. Those that are being dialled stay, which limits the open sockets.
+    /// Inserts a hint. In a full table, it replaces the oldest one. Hints that are being dialled are kept, which limits
+    /// the open sockets.
     fn insert(&mut self, address: SocketAddr, hint: Hint) {
         if self.0.len() >= MAX_HINTS && !self.0.contains_key(&address) {
             let idle = self.0.iter().filter(|(_, hint)| hint.stage != Stage::Dialling);

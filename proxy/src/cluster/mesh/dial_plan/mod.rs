@@ -3,8 +3,8 @@
 //! An address proves nothing: the certificate and the greeting tell which member answers there. Several addresses may
 //! lead to one member, and one of them to this process itself.
 //!
-//! A member is *expected* at an address that discovery lists, or from which it is calling. Other addresses are `hints`,
-//! and it is no fault if they lead nowhere.
+//! A member is *expected* at an address that discovery lists, or from which it has connected to this one. Other
+//! addresses are `hints`, and it is not an error if they lead nowhere.
 
 mod hints;
 #[cfg(test)]
@@ -21,19 +21,19 @@ use rand::{Rng, RngExt as _};
 
 use self::hints::Hints;
 
-/// The most addresses that are used of one result of discovery.
+/// The maximum number of addresses that are used from one discovery result.
 pub const MAX_ADDRESSES: usize = 256;
-/// The most addresses that are remembered, including those of members that dialled this process, and hints that
-/// are being dialled.
+/// The maximum number of known addresses, including those of members that dialled this process, and hints that are
+/// being dialled.
 const MAX_KNOWN_ADDRESSES: usize = 2 * MAX_ADDRESSES + hints::MAX_HINTS;
 
 const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_secs(5);
-/// For addresses that lead to no member of this cluster, to one that cannot be read, to this process, or to a member
-/// that is connected by another address.
+/// The backoff for addresses that lead to no member of this cluster, to a member with an incompatible protocol, to this
+/// process, or to a member that is connected by another address.
 const WRONG_ADDRESS_BACKOFF: Duration = Duration::from_secs(60);
 /// A Service chooses a member at random, so reaching this process once does not show that there is no other member. A
-/// member that concluded so would start with an empty cache, and would not be held back in a bad rollout.
+/// member that concluded so would start with an empty cache, and would not be kept unready in a bad rollout.
 const HAIRPINS_UNTIL_ALONE: u32 = 20;
 const HAIRPIN_BACKOFF: Duration = Duration::from_millis(250);
 
@@ -42,7 +42,7 @@ const HAIRPIN_BACKOFF: Duration = Duration::from_millis(250);
 pub enum Failure {
     /// No connection, or no complete greeting.
     Unreachable,
-    /// The process that answers is no member of this cluster.
+    /// The process that answers is not a member of this cluster.
     NotAMember,
     /// A member answers, but one side cannot read the other's messages.
     Incompatible,
@@ -60,7 +60,7 @@ pub enum Failure {
 pub enum Parting {
     /// The member has said that it shuts down.
     Goodbye,
-    /// It has crashed, or is cut off.
+    /// The member has crashed, or is unreachable.
     Silence,
 }
 
@@ -75,10 +75,10 @@ enum State {
 #[derive(Clone, Copy, Debug)]
 struct AddressState {
     state: State,
-    /// Of the last attempt, if it failed.
+    /// The reason why the last attempt failed, if it did.
     failure: Option<Failure>,
     failures: u32,
-    /// The latest result of discovery contains it.
+    /// True if the latest discovery result contains this address.
     listed: bool,
     /// Connections that the member listening there has opened to this process.
     calls: u32,
@@ -109,7 +109,8 @@ impl AddressState {
         self.expects_member() || !matches!(self.state, State::Waiting(_))
     }
 
-    /// Ends a wait at `latest`. An attempt or a connection goes on.
+    /// Brings the next attempt forward to `latest` if it is scheduled later. A running attempt or an open connection is
+    /// not affected.
     fn dial_by(&mut self, latest: ProcessTick) {
         if let State::Waiting(at) = self.state {
             self.state = State::Waiting(at.min(latest));
@@ -117,7 +118,7 @@ impl AddressState {
     }
 }
 
-/// The changes by a new result of discovery.
+/// The changes caused by a new discovery result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiscoveryChanges {
     /// Addresses beyond the limit, which are left out.
@@ -135,15 +136,14 @@ pub struct DialPlan {
     services: BTreeSet<SocketAddr>,
     /// The addresses that count as listed only because a member was met there before.
     remembered: BTreeSet<SocketAddr>,
-    /// True once a starting member no longer waits for those.
+    /// True once a starting member no longer waits for the remembered addresses.
     ignores_remembered: bool,
     /// The attempts of this process that have ended with [`Failure::Hairpin`].
     hairpins: u32,
 }
 
 impl DialPlan {
-    /// Takes a complete result of discovery. Addresses that it no longer contains are forgotten, unless they are in
-    /// use.
+    /// Applies a complete discovery result. Addresses that it no longer contains are removed, unless they are in use.
     pub fn learn(&mut self, found: &BTreeSet<SocketAddr>, now: ProcessTick) -> DiscoveryChanges {
         // Known addresses come first, so that a result in another order does not displace members.
         let (known, new): (Vec<_>, Vec<_>) = found.iter().partition(|address| self.addresses.contains_key(address));
@@ -210,7 +210,7 @@ impl DialPlan {
         }
     }
 
-    /// Takes the members that another one has introduced, and dials those to which there is no connection.
+    /// Adds the members that another member has introduced, and dials those to which there is no connection.
     pub fn introduced(&mut self, members: &[Introduction], now: ProcessTick) {
         let reached: BTreeSet<NodeId> = self.reached().collect();
         for member in members {
@@ -345,8 +345,8 @@ impl DialPlan {
         }
     }
 
-    /// Dials the expected addresses now that did not answer or were refused before. Called when a member shows up that
-    /// this process has no connection to.
+    /// Immediately redials the expected addresses that did not answer or refused the connection. Called when a member
+    /// appears to which this process has no connection.
     pub fn retry_now(&mut self, now: ProcessTick) {
         for entry in self.addresses.values_mut() {
             if matches!(entry.failure, None | Some(Failure::Unreachable | Failure::NotAMember)) {
@@ -361,7 +361,7 @@ impl DialPlan {
         self.hints.retry_now(now);
     }
 
-    /// Returns whether an address leads to a member with which this one cannot talk.
+    /// Returns whether an address leads to a member whose protocol is incompatible with this member's.
     pub fn has_incompatible(&self) -> bool {
         self.addresses.values().any(|entry| entry.failure == Some(Failure::Incompatible))
     }
@@ -383,8 +383,8 @@ impl DialPlan {
         self.addresses.iter().filter(|it| !is_given_up(it)).map(|(_, entry)| entry).filter(may_lead_to_one).count()
     }
 
-    /// Returns the number of other members that should be connected. A Service that does not answer is no sign of one:
-    /// in some networks, the only pod cannot reach itself that way.
+    /// Returns the number of other members that should be connected. A Service that does not answer does not indicate
+    /// another member: in some networks, the only pod cannot reach itself that way.
     pub fn known_others(&self) -> usize {
         let counts = |(address, entry): &(&SocketAddr, &AddressState)| {
             entry.leads_to_member() && (!self.services.contains(address) || matches!(entry.state, State::Linked(_)))

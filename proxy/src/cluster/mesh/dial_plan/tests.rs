@@ -26,7 +26,7 @@ fn each_address_is_dialled_once_until_its_attempt_has_ended() {
 }
 
 #[test]
-fn backoff_grows_to_five_seconds_and_a_connection_forgets_it() {
+fn backoff_grows_to_five_seconds_and_is_reset_by_a_connection() {
     let mut plan = DialPlan::default();
     let mut random = random();
     let mut now = ProcessTick(0);
@@ -49,7 +49,7 @@ fn backoff_grows_to_five_seconds_and_a_connection_forgets_it() {
 }
 
 #[test]
-fn addresses_that_lead_to_no_further_member_are_not_counted_and_back_off_for_long() {
+fn addresses_that_lead_to_no_new_member_are_not_counted_and_get_a_long_backoff() {
     for failure in [Failure::NotAMember, Failure::Myself, Failure::Alias] {
         let mut plan = DialPlan::default();
         plan.learn(&found([1, 2]), ProcessTick(0));
@@ -61,7 +61,7 @@ fn addresses_that_lead_to_no_further_member_are_not_counted_and_back_off_for_lon
 }
 
 #[test]
-fn another_way_to_a_member_is_tried_when_the_first_is_lost() {
+fn another_address_of_a_member_is_dialled_when_its_connection_is_lost() {
     let mut plan = DialPlan::default();
     plan.learn(&found([1, 2]), ProcessTick(0));
     plan.due(ProcessTick(0));
@@ -73,7 +73,7 @@ fn another_way_to_a_member_is_tried_when_the_first_is_lost() {
 }
 
 #[test]
-fn a_member_that_shows_up_ends_the_wait_for_those_that_did_not_answer_or_were_refused() {
+fn a_new_member_triggers_an_immediate_retry_of_unreachable_and_refused_addresses() {
     let mut plan = DialPlan::default();
     plan.learn(&found([1, 2]), ProcessTick(0));
     plan.due(ProcessTick(0));
@@ -85,7 +85,7 @@ fn a_member_that_shows_up_ends_the_wait_for_those_that_did_not_answer_or_were_re
 }
 
 #[test]
-fn what_is_no_longer_listed_is_forgotten_unless_it_is_connected() {
+fn an_address_that_is_no_longer_listed_is_removed_unless_it_is_connected() {
     let mut plan = DialPlan::default();
     plan.learn(&found([1, 2]), ProcessTick(0));
     plan.due(ProcessTick(0));
@@ -99,7 +99,7 @@ fn what_is_no_longer_listed_is_forgotten_unless_it_is_connected() {
 }
 
 #[test]
-fn a_member_that_calls_is_dialled_back_until_it_hangs_up() {
+fn a_member_with_an_incoming_connection_is_dialled_back_until_it_disconnects() {
     let mut plan = DialPlan::default();
     let mut random = random();
     plan.learn(&found([1]), ProcessTick(0));
@@ -119,7 +119,7 @@ fn a_member_that_calls_is_dialled_back_until_it_hangs_up() {
 }
 
 #[test]
-fn a_member_that_calls_anew_before_its_old_connection_ends_is_still_dialled_back() {
+fn a_member_that_reconnects_before_its_old_connection_ends_is_still_dialled_back() {
     let mut plan = DialPlan::default();
     let mut random = random();
     assert!(plan.called(address(2), false, ProcessTick(0)));
@@ -134,7 +134,7 @@ fn a_member_that_calls_anew_before_its_old_connection_ends_is_still_dialled_back
 }
 
 #[test]
-fn a_call_ends_the_wait_for_a_listed_address_and_leaves_it_listed() {
+fn an_incoming_connection_ends_the_backoff_of_a_listed_address_and_keeps_it_listed() {
     let mut plan = DialPlan::default();
     let mut random = random();
     plan.learn(&found([1]), ProcessTick(0));
@@ -148,7 +148,7 @@ fn a_call_ends_the_wait_for_a_listed_address_and_leaves_it_listed() {
 }
 
 #[test]
-fn calls_beyond_the_bound_are_dialled_only_when_they_are_listed() {
+fn incoming_connections_beyond_the_address_limit_are_dialled_back_only_if_listed() {
     let mut plan = DialPlan::default();
     let remembered = (0..5_000).filter(|&last| plan.called(address(last), false, ProcessTick(0))).count();
     assert_eq!(remembered, MAX_KNOWN_ADDRESSES);
@@ -158,7 +158,7 @@ fn calls_beyond_the_bound_are_dialled_only_when_they_are_listed() {
 }
 
 #[test]
-fn five_thousand_addresses_are_cut_to_the_bound_and_members_keep_their_place() {
+fn five_thousand_discovered_addresses_are_truncated_without_dropping_known_members() {
     let mut plan = DialPlan::default();
     plan.learn(&found([4_000]), ProcessTick(0));
     plan.due(ProcessTick(0));
@@ -205,7 +205,7 @@ fn a_connected_member_is_not_dialled_at_a_second_address() {
 }
 
 #[test]
-fn a_stranger_at_an_introduced_address_is_left_alone_until_the_member_or_the_certificate_is_new() {
+fn a_non_member_at_an_introduced_address_is_skipped_until_the_member_or_certificate_changes() {
     let now = ProcessTick(0);
     for failure in [Failure::NotAMember, Failure::Incompatible, Failure::Myself, Failure::Hairpin, Failure::Alias] {
         let mut plan = DialPlan::default();
@@ -225,7 +225,7 @@ fn a_stranger_at_an_introduced_address_is_left_alone_until_the_member_or_the_cer
 }
 
 #[test]
-fn a_member_that_went_without_a_goodbye_is_dialled_for_a_day() {
+fn a_member_that_disappeared_without_a_goodbye_is_redialled_for_a_day() {
     let mut plan = after_an_introduction();
     plan.lost(address(1), Parting::Goodbye, ProcessTick(0), &mut random());
     assert_eq!(plan.next_due(), None);
@@ -248,7 +248,7 @@ fn a_member_that_went_without_a_goodbye_is_dialled_for_a_day() {
 }
 
 #[test]
-fn endless_introductions_leave_room_for_discovery_and_for_members_that_call() {
+fn a_flood_of_introductions_leaves_room_for_discovered_and_incoming_members() {
     let mut plan = DialPlan::default();
     let now = ProcessTick(0);
     let mut dialled = 0;
@@ -263,7 +263,7 @@ fn endless_introductions_leave_room_for_discovery_and_for_members_that_call() {
 }
 
 #[test]
-fn a_service_that_led_back_is_tried_again_soon_while_the_member_is_alone() {
+fn a_service_that_routed_back_to_this_member_is_retried_soon_while_the_member_is_alone() {
     let mut plan = after_an_introduction();
     plan.learn(&found([2]), ProcessTick(0));
     plan.due(ProcessTick(0));
@@ -293,7 +293,7 @@ fn a_member_that_reaches_itself_through_a_service_tries_again_before_it_starts_a
 }
 
 #[test]
-fn a_silent_service_delays_the_start_but_is_not_a_missing_member() {
+fn an_unresponsive_service_delays_the_start_but_is_not_a_missing_member() {
     let mut plan = DialPlan::default();
     plan.set_services(found([2]));
     plan.learn(&found([2]), ProcessTick(0));
@@ -306,7 +306,7 @@ fn a_silent_service_delays_the_start_but_is_not_a_missing_member() {
 }
 
 #[test]
-fn a_lost_connection_does_not_start_a_second_attempt_at_an_alias() {
+fn a_lost_connection_does_not_redial_an_alias_address_that_is_already_being_dialled() {
     let mut plan = after_an_introduction();
     plan.learn(&found([2]), ProcessTick(0));
     plan.due(ProcessTick(0));

@@ -58,7 +58,7 @@ fn a_file_with_any_changed_byte_is_refused() {
 }
 
 #[test]
-fn other_versions_and_other_files_are_told_apart() {
+fn an_unsupported_version_is_distinguished_from_a_file_that_is_not_a_state_file() {
     let opened = |contents: &[u8]| open(contents, &[KEY], NOW).unwrap_err();
     assert_eq!(opened(b"bindproxy state 12\nanything"), Unreadable::LaterFormat(12));
     assert_eq!(opened(b"listeners: []\n"), Unreadable::NotAStateFile);
@@ -72,8 +72,8 @@ fn a_file_from_over_a_minute_in_the_future_is_refused() {
     assert_eq!(open(&sealed(), &[KEY], Tick(NOW.0 - 61_000)), Err(Unreadable::FromTheFuture));
 }
 
-/// The program of a7f345f wrote the file in front of OpenLDAP, after a flush, a login of Alice, her former password and
-/// a guess for a name without an account.
+/// The release a7f345f wrote this file in front of OpenLDAP, after a flush, a login by Alice, a bind with her former
+/// password, and a guess for a name without an account.
 #[test]
 fn the_state_file_of_a7f345f_is_restored_completely() {
     const STOPPED: Tick = Tick(1_798_231_369_338 - 1_767_225_600_000);
@@ -136,7 +136,7 @@ fn restored(key: &[u8], contents: &[u8], now: Tick) -> (BindCache<()>, Vec<Fact>
 }
 
 #[test]
-fn the_files_of_all_releases_keep_the_passwords_of_names_in_each_script() {
+fn state_files_of_all_releases_restore_the_passwords_of_names_in_every_writing_system() {
     macro_rules! of {
         ($release:literal, $written:literal) => {{
             // Just after the file was written, from milliseconds since 1970.

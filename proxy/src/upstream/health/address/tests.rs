@@ -4,7 +4,7 @@ use super::super::comparison::tests::view;
 use super::super::view::BaseAnswer::{self, Entry, Fails, Missing, Unanswered};
 use super::*;
 
-/// Checks every 5 s, beside a server that shows its entry.
+/// Returns the health after a check every 5 s with these answers, while another server shows its base entry.
 fn checked(answers: &[BaseAnswer]) -> AddressHealth {
     let mut health = AddressHealth::default();
     answers.iter().zip(1..).for_each(|(answer, number)| check(&mut health, *answer, number * 5_000));
@@ -28,7 +28,7 @@ fn advice(health: &AddressHealth, opened: u64, last_heard: u64, is_another_healt
 }
 
 #[test]
-fn two_bad_checks_make_a_server_sick_and_one_good_check_makes_it_healthy() {
+fn two_failed_checks_make_a_server_degraded_and_one_successful_check_makes_it_healthy() {
     assert!(checked(&[Entry, Fails(51)]).is_healthy());
     assert_eq!(checked(&[Unanswered(Duration::from_secs(3)), Fails(52)]).sickness(), Some(Sickness::BaseFails(52)));
     assert!(checked(&[Missing, Missing, Entry]).is_healthy());
@@ -43,7 +43,7 @@ fn an_empty_replica_cannot_replace_a_server_that_has_failed_during_its_last_chec
 }
 
 #[test]
-fn a_replica_stays_empty_however_many_checks_of_the_primary_are_interrupted() {
+fn a_replica_still_counts_as_empty_however_many_checks_of_the_primary_are_interrupted() {
     let hidden = |reader| View { reader, ..view(&[Missing]) };
     let logged_in = |answer| hidden(ReaderView::LoggedIn(view(&[answer]).anonymous));
     let timeout = Unanswered(Duration::from_secs(3));
@@ -69,7 +69,7 @@ fn a_replica_stays_empty_however_many_checks_of_the_primary_are_interrupted() {
 }
 
 #[test]
-fn a_replica_that_begins_its_first_copy_needs_an_answer_about_its_context_csn() {
+fn a_replica_in_its_first_copy_is_not_healthy_until_its_context_csn_search_is_answered() {
     let primary = checked(&[BaseAnswer::Synchronized]);
     let views = primary.views_for_comparison(ProcessTick(0), ProcessTick(0)).unwrap();
     let mut replica = AddressHealth::default();
@@ -89,7 +89,7 @@ fn a_change_at_all_servers_does_not_count_against_the_one_that_is_checked_first(
 }
 
 #[test]
-fn an_empty_replica_stays_empty_when_one_check_cannot_log_the_reader_account_in() {
+fn a_replica_still_counts_as_empty_when_one_service_account_login_is_unanswered() {
     let hidden = |reader| View { reader, ..view(&[Missing]) };
     let other = hidden(ReaderView::LoggedIn(view(&[Entry]).anonymous));
     let mut replica = AddressHealth::default();
@@ -104,7 +104,7 @@ fn an_empty_replica_stays_empty_when_one_check_cannot_log_the_reader_account_in(
 }
 
 #[test]
-fn an_empty_replica_stays_empty_when_the_other_server_ends_anonymous_access() {
+fn a_replica_still_counts_as_empty_when_the_other_server_disables_anonymous_access() {
     let closed = View { reader: ReaderView::LoggedIn(view(&[Entry]).anonymous), ..view(&[Missing]) };
     let mut replica = checked(&[Missing, Missing]);
     replica.diagnose(&[&shown(&closed)], &HealthCheck::default(), ProcessTick(15_000));
@@ -126,7 +126,7 @@ fn logins_of_two_names_show_that_the_base_entry_is_only_hidden() {
 }
 
 #[test]
-fn a_server_that_hides_its_entries_looks_empty_again_when_another_accepts_what_it_refuses() {
+fn a_server_with_hidden_entries_looks_empty_again_if_another_accepts_a_login_it_rejects() {
     let (mut health, login, now) = (checked(&[Missing, Missing]), LoginHash([0; 16]), ProcessTick(11_000));
     health.failed(Failure::Timeout, &HealthCheck::default(), now);
     assert_eq!(health.entries_to_prove(b"uid=ann,dc=0"), ["dc=0"], "for a login that has waited through a pause");
@@ -139,7 +139,7 @@ fn a_server_that_hides_its_entries_looks_empty_again_when_another_accepts_what_i
     assert_eq!(health.sickness(), Some(Sickness::Empty));
 }
 
-/// Returns whether the server is healthy after two checks that show `own` beside `other`.
+/// Returns whether the server is healthy after two checks in which it shows `own` and another server shows `other`.
 fn is_healthy_beside(health: &mut AddressHealth, own: &View, other: &View, at: u64) -> bool {
     is_healthy_compared_with(health, own, &shown(other), at)
 }
@@ -157,7 +157,7 @@ fn is_healthy_compared_with(health: &mut AddressHealth, own: &View, other: &Comp
 }
 
 #[test]
-fn a_server_that_only_lacks_the_reader_account_stays_healthy_through_a_pause_but_not_a_restart() {
+fn a_server_lacking_only_the_service_account_stays_healthy_after_a_pause_but_not_a_restart() {
     let own = View { reader: ReaderView::Missing, ..view(&[Entry]) };
     let other = View { reader: ReaderView::LoggedIn(view(&[Entry]).anonymous), ..view(&[Entry]) };
     let mut health = AddressHealth::default();
@@ -173,7 +173,7 @@ fn a_server_that_only_lacks_the_reader_account_stays_healthy_through_a_pause_but
 }
 
 #[test]
-fn an_empty_suffix_beside_a_filled_one_counts_for_ten_minutes_after_a_client_has_used_it() {
+fn an_empty_suffix_degrades_a_server_only_for_ten_minutes_after_a_client_has_used_it() {
     let (own, other, mut health) = (view(&[Entry, Missing]), view(&[Entry, Entry]), AddressHealth::default());
     assert!(is_healthy_beside(&mut health, &own, &other, 0));
     for name in [b"uid=ann,dc=0", b"uid=bob,dc=0"] {
@@ -200,7 +200,7 @@ fn down(failure: Failure) -> AddressHealth {
 }
 
 #[test]
-fn requests_are_cut_off_only_at_a_silent_server_beside_a_healthy_one() {
+fn requests_are_cut_off_only_if_their_server_is_silent_and_another_is_healthy() {
     let (frozen, full) = (down(Failure::Timeout), down(Failure::Other));
     assert_eq!([29_999, 30_000].map(|now| advice(&frozen, 0, 0, true, now)), [Stay, CutOff]);
     assert_eq!(advice(&frozen, 0, 0, false, 600_000), Stay);
@@ -220,7 +220,7 @@ fn clients_stay_at_a_server_that_is_down_while_its_open_connections_pass_their_t
 }
 
 #[test]
-fn a_pause_ends_25_seconds_after_the_last_answer_to_a_check_or_a_client() {
+fn a_server_counts_as_paused_until_25_seconds_after_its_last_answer() {
     let is_over = |failure, last_heard, now| {
         let mut health = checked(&[Entry]);
         health.failed(failure, &HealthCheck::default(), ProcessTick(13_000));
@@ -232,7 +232,7 @@ fn a_pause_ends_25_seconds_after_the_last_answer_to_a_check_or_a_client() {
 }
 
 #[test]
-fn a_connection_from_before_the_base_entry_went_stays_until_a_request_fails() {
+fn a_connection_opened_before_the_base_entry_disappeared_is_kept_until_a_request_fails() {
     let mut health = checked(&[Entry, Missing, Missing]);
     assert_eq!([4_999, 5_000].map(|opened| advice(&health, opened, 0, true, 16_000)), [Stay, Leave]);
     health.observe(Observation::RequestFailed);

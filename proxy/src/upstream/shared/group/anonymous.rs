@@ -16,7 +16,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub struct Opening {
-    /// Gets the error of the session that opens the first connection. It is closed while none does.
+    /// Receives the error of the session that is opening the first connection. The channel is closed while no session
+    /// is doing so.
     first: RefCell<Option<watch::Receiver<Option<CheckoutError>>>>,
     is_growing: Cell<bool>,
 }
@@ -40,7 +41,7 @@ impl Group {
         let is_good = |shared: &&Rc<SharedConnection>| shared.is_serving() && shared.has_good_server();
         let good = || self.connections.borrow().iter().find(is_good).cloned();
         let pool = &self.resources.pool;
-        // The other session may have chosen its servers long before this one came, so an early error is not the last word.
+        // The other session may have chosen its servers long before this one arrived, so retry after an early error.
         let retry_until = pool.now().after(pool.routing.targets().connection_wait() / 2);
         for is_first_wait in [true, false] {
             let other = self.opening.first.borrow().clone().filter(|other| other.has_changed().is_ok());

@@ -54,7 +54,8 @@ impl Group {
             let is_here = shared.leads_to(&queue.server.borrow());
             others().any(|other| other.bound >= queue.login && (!is_here || other.leads_to(&shared.target)))
         };
-        // Without the translation of message IDs, a late answer to another client could pass for one to the claimant.
+        // A claimed connection does not translate message IDs, so a late answer to another client could be mistaken for
+        // an answer to the claiming session.
         !shared.expects_strays()
             && self
                 .queues

@@ -1,7 +1,8 @@
 //! The sessions of one identity on one worker, and the connections that they share.
 //!
-//! Invariant: a logged-in session uses only connections that were bound no earlier than itself. Active Directory fixes
-//! the rights of a connection at its bind, so an older one could have rights that the account has lost.
+//! Invariant: a logged-in session uses only connections that were bound no earlier than its own login. Active Directory
+//! determines the rights of a connection at its bind, so an older connection could have rights that the account has
+//! lost.
 
 pub mod anonymous;
 mod claim;
@@ -30,7 +31,7 @@ use crate::upstream::targets::Targets;
 #[derive(Clone, Copy)]
 pub struct Limits {
     pub mode: SharingMode,
-    /// For each identity and server.
+    /// The number of shared connections for each identity and server.
     pub connections: usize,
     pub after: std::time::Duration,
     in_flight: usize,
@@ -65,7 +66,7 @@ impl Resources {
         Rc::new(Self { pool, limits: Cell::new(limits), last_serial: Cell::new(0), backlog: Rc::default(), buffer })
     }
 
-    /// Removes the answers that have passed from memory.
+    /// Wipes the answers that have been passed on from memory.
     pub fn wipe(&self) {
         self.buffer.borrow_mut().fill(0);
         self.backlog.free_spare_buffers();
@@ -81,7 +82,7 @@ impl Resources {
 pub enum Kind {
     /// The group opens connections as it needs them.
     Anonymous,
-    /// The group has only the connections that its members brought.
+    /// The group has only the connections on which its sessions have logged in.
     LoggedIn,
 }
 
@@ -90,7 +91,7 @@ pub struct Group {
     pub resources: Rc<Resources>,
     /// The number of sessions, including those that still have their own connection. Other workers read it.
     pub members: Arc<AtomicUsize>,
-    /// The idle members that still have their own connection.
+    /// The idle sessions of the group that still have their own connection.
     pub to_remind: RefCell<BTreeMap<Serial, Waker>>,
     pub has_reminder: Cell<bool>,
     queues: RefCell<BTreeMap<Serial, Rc<ChannelQueue>>>,
@@ -144,7 +145,7 @@ impl Group {
         self.stop_paging(queue);
     }
 
-    /// Shares a connection whose last bind had the number `bound`.
+    /// Adds a connection to the group. `bound` is the serial number of its last bind.
     pub fn add_connection(self: &Rc<Self>, bound: Serial, connection: UpstreamConnection) -> Rc<SharedConnection> {
         let shared = SharedConnection::new(bound, connection, self.resources.limits.get().in_flight);
         shared.is_wanted.set(self.wants(&shared.target, &shared.address));
@@ -180,8 +181,8 @@ impl Group {
         }
     }
 
-    /// Returns the connection for the next request of a session. Of equal ones it is the oldest, because the newest
-    /// logins can use no other if a slow reader takes theirs.
+    /// Returns the connection for the next request of a session. Among equally good connections it is the oldest,
+    /// because the newest logins can use no other connection if a slow client occupies theirs.
     pub fn choose(&self, queue: &ChannelQueue) -> Option<Rc<SharedConnection>> {
         let connections = self.connections.borrow();
         let order = |shared: &SharedConnection| {
@@ -255,7 +256,7 @@ impl Group {
             shared.is_wanted.set(self.wants(&shared.target, &shared.address));
             let max_idle = pool.routing.targets().policy.idle_timeout_seconds.duration();
             if self.kind == Kind::Anonymous && shared.is_serving() && shared.is_due_for_probe(pool.now()) {
-                // The pool probes it before its next use.
+                // The pool probes the connection before its next use.
                 shared.role.set(Role::Retiring);
             }
             shared.sweep(pool.now(), self.resources.limits.get().in_flight, max_idle);
@@ -298,7 +299,7 @@ impl Group {
                 pool.metrics.sharing.backlog_closed.inc_by(cut);
             }
             if self.kind == Kind::Anonymous && shared.slow_reader.get().is_some() && shared.is_serving() {
-                // The group opens another one.
+                // The group opens another connection to replace this one.
                 shared.role.set(Role::Retiring);
             }
             let polled = shared.poll(cx, may_read.then_some(&mut **buffer.borrow_mut()), |notification| {
@@ -323,7 +324,8 @@ impl Group {
         }
     }
 
-    /// Interrupts the sessions that have no connection left. One that is busy elsewhere finds out at its next request.
+    /// Interrupts the sessions that have no connection left. A session that is busy with something else finds out at
+    /// its next request.
     fn dismiss_stranded(&self) {
         if self.kind == Kind::LoggedIn {
             let queues = self.queues.borrow();

@@ -14,18 +14,18 @@ use crate::upstream::shared::queue::ChannelQueue;
 pub const NEXT_PAGE_TIMEOUT: Duration = Progress::TIMEOUT;
 
 impl Group {
-    /// Puts a session into the queue for a place. It is woken when it has one, or when it has no connection left.
+    /// Queues a session for a paging place. The session is woken when it gets one, or when it has no connection left.
     pub fn start_paging(&self, queue: &Rc<ChannelQueue>) {
         self.pagers.borrow_mut().push_back(queue.clone());
         self.serve_pagers();
     }
 
-    /// Returns the connection whose place the session has.
+    /// Returns the connection whose paging place the session holds.
     pub fn paged_by(&self, queue: &ChannelQueue) -> Option<Rc<SharedConnection>> {
         self.connections.borrow().iter().find(|shared| shared.is_paged_by(queue)).cloned()
     }
 
-    /// Frees the place of a session, or takes it out of the queue.
+    /// Frees the paging place of a session, or takes it out of the queue.
     pub fn stop_paging(&self, queue: &ChannelQueue) {
         match self.paged_by(queue) {
             Some(shared) => shared.vacate_paging_place(),

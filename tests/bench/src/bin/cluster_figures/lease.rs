@@ -1,4 +1,4 @@
-//! Measures the delay that asking the owner of a name adds to a bind.
+//! Measures the delay that asking the coordinating member for a name adds to a bind.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Sessions that ask the owner of their name for a lease, by the rules of the product's [`AskOwner`].
+//! Sessions that ask the coordinator of their name for a lease, by the rules of the product's [`AskOwner`].
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub(in super::super) struct Asking {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Question {
     Unanswered,
-    /// The owner has said that an equal bind is on its way.
+    /// The coordinator has replied that an identical bind is in flight.
     ToldToWait,
     Closed,
 }
@@ -35,7 +35,7 @@ impl World {
         self.ask(slot, Asking { session, rules, question: Question::Closed })
     }
 
-    /// The owner has replied.
+    /// The coordinator has replied.
     pub(in super::super) fn permit(&mut self, slot: usize, ask: AskId, permission: Permission) -> Result<(), String> {
         self.note_at(slot, || format!("ask {}: {permission:?}", ask.0));
         let Some(mut asking) = self.process_mut(slot)?.asking.remove(&ask) else { return Ok(()) };
@@ -53,7 +53,7 @@ impl World {
         self.follow_rules(slot, ask, asking, next)
     }
 
-    /// The time for the owner's reply may be over.
+    /// Handles a possible timeout of the coordinator's reply.
     pub(in super::super) fn deadline(&mut self, slot: usize, ask: AskId) -> Result<(), String> {
         let now = self.process_time();
         let all = &mut self.process_mut(slot)?.asking;
@@ -66,7 +66,7 @@ impl World {
         self.follow_rules(slot, ask, asking, next)
     }
 
-    /// The pause after an owner that could not answer is over.
+    /// Asks again, once the retry delay after a coordinator could not answer has elapsed.
     pub(in super::super) fn ask_again(&mut self, slot: usize, ask: AskId) -> Result<(), String> {
         let now = self.process_time();
         let Some(mut asking) = self.process_mut(slot)?.asking.remove(&ask) else { return Ok(()) };

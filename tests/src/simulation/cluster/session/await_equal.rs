@@ -1,4 +1,4 @@
-//! Sessions that wait for an equal bind at their own process.
+//! Sessions that wait for an identical bind at their own process.
 
 use bindproxy_core::cluster::event::NodeEvent;
 use bindproxy_core::decision::step::StepResult;
@@ -72,7 +72,8 @@ impl World {
         self.release_all(slot, settled.released)
     }
 
-    /// A session may have waited for as long as a request may take. One that has begun to wait anew has more time.
+    /// Times out a session that has waited for as long as a request may take. A session that has started a new wait has
+    /// more time.
     pub(in super::super) fn impatient(&mut self, slot: usize, id: u64) -> Result<(), String> {
         let is_due = self.process(slot)?.parked.get(&id).is_some_and(|parked| parked.until <= self.now);
         match is_due.then(|| self.stop_waiting(slot, id)).flatten() {

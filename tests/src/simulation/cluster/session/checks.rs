@@ -1,4 +1,4 @@
-//! Reports what sessions do to the models. An error names the promise that was broken.
+//! Reports what sessions do to the models. An error names the invariant that was violated.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -17,7 +17,8 @@ use super::{HeldLease, REQUEST_TIMEOUT, Session};
 
 /// The longest that a process hangs. A stalled connection is closed sooner than that.
 const LONGEST_HOLD: Micros = 13 * SECOND;
-/// Waiting for an equal bind, for the owner, for one more equal bind, and for the directory.
+/// The longest time that a bind can take: it waits for an identical bind, the coordinator, one more identical bind, and
+/// the directory.
 const LONGEST_BIND: Micros = 4 * REQUEST_TIMEOUT;
 
 #[derive(Clone, Copy)]
@@ -45,7 +46,7 @@ impl World {
         self.model.told_from_store(run, pair, code, self.now)
     }
 
-    /// A bind begins to wait for an equal one.
+    /// A bind begins to wait for an identical one.
     pub(super) fn check_waiting(&mut self, slot: usize, session: &Session) -> Result<(), String> {
         self.note_at(slot, || format!("session {} waits for an equal bind", session.id));
         self.report.waited += 1;
@@ -85,7 +86,7 @@ impl World {
             recorded: None,
             certain: true,
         };
-        // The process knows its own attempts in any case.
+        // A process always knows its own attempts.
         let others = (0..SLOTS).filter(|&other| other != slot).filter_map(|other| self.run_of(other));
         let together: BTreeMap<_, _> = others.filter_map(|other| Some((other, self.together(slot, other)?))).collect();
         self.model.begins(id, attempt, |other| together.get(&other).copied())
@@ -134,7 +135,8 @@ impl World {
             self.tell(slot, fact);
         }
         if side_effects.others_purged {
-            // The purge voids the attempts that began no later than the one in which the last good password failed.
+            // The purge invalidates the attempts that began no later than the one in which the last known-good password
+            // failed.
             let (name, except, known) = (Some(pair.0), Some(password(pair)), BTreeMap::from([(run, now)]));
             let what = "the last good password failed after that";
             let fact =
@@ -164,7 +166,7 @@ impl World {
         self.exact_model.as_mut().map_or(Ok(()), |exact| exact.extra_try(pair, tick))
     }
 
-    /// The binds that waited for one with `pair` are released. `attempt` is set if that one has been to the directory.
+    /// The binds that waited for a bind with `pair` are released. `attempt` is set if that bind reached the directory.
     pub(super) fn check_released(
         &self,
         slot: usize,
@@ -196,12 +198,13 @@ impl World {
         Ok(())
     }
 
-    /// A bind that has waited gets the answer to an equal one.
+    /// A bind that has waited gets the answer to an identical one.
     pub(super) fn check_refused(&mut self, slot: usize, session: &Session, code: u32) -> Result<(), String> {
         self.check_ended(slot, session, format_args!("is told {code} after waiting"))?;
         let (pair, now) = (session.pair, self.now);
         match &self.exact_model {
-            // It already had the lease, so it did not wait for another bind, and the answer must come from the cache.
+            // The session already had the lease, so it did not wait for another bind, and the answer must come from the
+            // cache.
             Some(exact) if session.lease.is_some() => exact.told_from_store(pair, self.tick(slot))?,
             Some(exact) => exact.told_wrong(pair)?,
             None => {}
@@ -239,7 +242,8 @@ impl World {
     }
 }
 
-/// A failure that ends at the very moment of a lookup has got an extra try.
+/// Returns whether the lookup granted an extra attempt, which shows as a failure that expires exactly at the time of
+/// the lookup.
 pub(super) fn grants_extra_try(effects: &[StoreEffect], now: Tick) -> bool {
     let ends_now = |fact: &Fact| matches!(fact, Fact::Failure(failure) if failure.expires == now);
     effects.iter().any(|effect| matches!(effect, StoreEffect::Derived(fact) if ends_now(fact)))

@@ -1,4 +1,4 @@
-//! What the flow sees of a process and of the bind that it serves.
+//! The flow's view of a process and of the bind being served.
 
 use bindproxy_core::cluster::owners::Owner;
 use bindproxy_core::decision::Accounts;

@@ -43,7 +43,8 @@ impl World {
         Ok(())
     }
 
-    /// The directory checks and counts, whatever becomes of its answer and of the process that asked.
+    /// The directory checks the password and counts a failure, even if its answer is lost or the requesting process
+    /// dies.
     pub(in super::super) fn arrive(&mut self, attempt: u64, slot: usize, run: Run, lost: bool, back: Micros) {
         let Some((pair, began)) = self.model.attempt(attempt).map(|attempt| (attempt.pair, attempt.began)) else {
             return;

@@ -32,13 +32,13 @@ pub(super) struct Session {
     bind: Bind,
     flow: Box<Flow>,
     began: Micros,
-    /// `None` while the session waits for an equal bind at its own process.
+    /// `None` while the session waits for an identical bind at its own process.
     lease: Option<HeldLease>,
-    /// Set if the owner of the name waits for the outcome.
+    /// Set if the coordinator of the name waits for the outcome.
     granted: Option<AskId>,
 }
 
-/// What the models need to know about the lease, which the flow keeps to itself.
+/// What the models need to know about the lease, which is private to the flow.
 #[derive(Clone, Copy)]
 struct HeldLease {
     since: Moment,
@@ -102,7 +102,8 @@ impl World {
             Step::Send { .. } => self.send(slot, session),
             Step::Refuse { verdict, .. } => self.check_refused(slot, &session, verdict.code()),
             Step::Fail(error) => self.check_failed(slot, &session, error),
-            // No member reads accounts here, and `answer` takes the step that follows the directory's answer.
+            // No member reads accounts in this simulation, and `answer` handles the step after the directory's answer,
+            // so no other step can occur.
             other => Err(format!("session {} is to take the step {other:?}", session.id)),
         }
     }

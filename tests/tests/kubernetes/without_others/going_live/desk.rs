@@ -1,4 +1,5 @@
-//! The reader's machine: a home folder with a clone, her tools, and a shell into which the blocks are typed.
+//! The machine of a person who follows the guide: a home folder with a clone, the tools, and a shell that runs the
+//! guide's code blocks.
 
 use std::fs;
 use std::os::unix::fs::symlink;

@@ -11,7 +11,7 @@ pub(crate) const PASSWORD: &str = "right";
 const READER: &str = "cn=bindproxy,ou=services,dc=example,dc=org";
 const NO_LOCKOUT: &str = "cn=no-lockout,ou=services,dc=example,dc=org";
 
-/// Starts a slapd with the guide's policy, which shows its entries only to Apache and the reader account.
+/// Starts a slapd with the guide's policy, which shows its entries only to Apache and the proxy's service account.
 pub(crate) fn start() -> Upstream {
     let for_apache = format!("to * by dn.exact=\"{}\" read by self read by * auth", Slapd::dn("apache"));
     let directory = Upstream::start(Settings {

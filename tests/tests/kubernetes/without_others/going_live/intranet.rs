@@ -15,7 +15,7 @@ use super::directory::PASSWORD;
 
 const PAUSE_BETWEEN_ROUNDS: Duration = Duration::from_millis(300);
 
-/// Deploys it with this LDAP server and its authority, and returns the URL of its Service.
+/// Deploys the application with this LDAP server and its CA, and returns the URL of its Service.
 pub(crate) fn deploy(namespace: &Namespace, server: &str, ca: &str) -> String {
     namespace.config_map("intranet-ca", &[("ca.crt", ca)]);
     namespace.apply(&include_str!("intranet.yaml").replace("@SERVER@", server));
@@ -45,7 +45,7 @@ pub(crate) fn log_in(pods: &[String], login: &str, password: &str) -> Vec<String
     process::outcome(&mut curl).1.lines().map(str::to_owned).collect()
 }
 
-/// Lets Alice log in at all pods while `change` runs, and returns the statuses. She repeats no login.
+/// Lets Alice log in at all pods while `change` runs, and returns the statuses. No login is retried.
 pub(crate) fn logins_during(pods: &[String], change: impl FnOnce()) -> Vec<String> {
     std::thread::scope(|scope| {
         // A panic drops the sender too, and so ends the logins.

@@ -1,7 +1,7 @@
 //! Types the commands of docs/going-live-kubernetes.md, at a real slapd, with three pods of Apache and a Prometheus.
 //!
-//! An update needs two versions. So the reader starts with this build under another version, and takes the guide's
-//! update as soon as her application has moved.
+//! An update needs two versions. So the test starts with this build under another version number, and applies the
+//! guide's update as soon as the application uses the proxy.
 
 mod desk;
 pub(crate) mod directory;
@@ -133,7 +133,8 @@ impl Guide<'_> {
         desk.compare("ldapwhoami");
     }
 
-    /// Waits for the last pod, which `Ready` does not. A reader needs longer than that to type her next command.
+    /// Waits for the last pod, which `Ready` does not wait for. A person needs longer than that to type the next
+    /// command.
     fn settle(&self) {
         let proxies = self.namespace.proxies("corp");
         proxies.reason("Progressing", "False", "Complete");
@@ -167,7 +168,7 @@ impl Guide<'_> {
         self.expect_protected();
     }
 
-    /// The phone has then come through six addresses.
+    /// Checks `explain` after a rollout of the application, when the phone's binds have come from six pod addresses.
     fn explain_after_a_rollout(&self) {
         self.send_old_password();
         self.namespace.must(&["rollout", "restart", "deployment/intranet"]);
@@ -239,7 +240,7 @@ impl Guide<'_> {
         assert_eq!(intranet::log_in(&intranet::pods(self.namespace), "lockout-test", "old-password"), ["401"; 3]);
     }
 
-    /// It is one failure, unless a busy machine delays a read of the account or the gossip, as the page says.
+    /// Expects one failure, unless a busy machine delays an account read or the gossip, as the page says.
     fn expect_protected(&self) {
         let failures = self.failures();
         println!("slapd has counted {failures} of the old password's binds");

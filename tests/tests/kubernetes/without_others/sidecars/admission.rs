@@ -1,4 +1,4 @@
-//! What the API server makes of labeled and patched pods. None of them runs.
+//! How the API server admits labeled and patched pods. None of them runs.
 
 use serde_json::{Value, json};
 
@@ -38,7 +38,7 @@ fn with_failure_policy_ignore_only_an_exposed_sidecar_is_rejected() {
 
 #[test]
 #[cfg_attr(lacks = "injection", ignore = "needs a cluster that can inject sidecars")]
-fn a_labeled_pod_keeps_its_pull_secrets_its_class_and_its_choice_of_the_delay() {
+fn a_labeled_pod_keeps_its_pull_secrets_and_its_class_and_can_disable_the_pre_stop_delay() {
     with_namespace("sidecars-admission", |namespace| {
         let _policy = inject_wiki(namespace, "Fail");
         let mut pod = labeled();

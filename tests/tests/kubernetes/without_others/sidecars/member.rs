@@ -51,7 +51,7 @@ fn an_old_password_causes_one_failure_in_five_recreate_starts() {
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "needs our own cluster: make e2e-full")]
-fn a_member_that_cannot_run_is_named_and_the_application_works() {
+fn an_operator_member_that_cannot_run_is_reported_and_the_application_still_works() {
     with_namespace("sidecars-no-member", |namespace| {
         namespace.quota("pods", 1);
         let mut wiki = Wiki::new(namespace, Setup::Inject);

@@ -41,7 +41,7 @@ const EVICT: &str = r#"pod=$(kubectl get pods -l app=wiki -o jsonpath='{.items[0
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
-fn sidecars_that_are_added_by_hand_keep_the_promises() {
+fn sidecars_added_by_hand_behave_as_the_manual_guarantees() {
     alone_with_namespace("sidecars-by-hand", |namespace| follow_the_page(Wiki::new(namespace, Setup::ByHand)));
 }
 
@@ -50,7 +50,7 @@ fn sidecars_that_are_added_by_hand_keep_the_promises() {
     any(not(e2e_full), lacks = "own_cluster", lacks = "injection"),
     ignore = "takes minutes on our own cluster, which must inject sidecars: make e2e-full"
 )]
-fn injected_sidecars_keep_the_promises() {
+fn injected_sidecars_behave_as_the_manual_guarantees() {
     alone_with_namespace("sidecars-injected", |namespace| {
         let policy = Policy::of(namespace, injection::version().expect("a cluster that injects"));
         policy.until_it_holds(namespace);
@@ -76,7 +76,8 @@ fn refused(urls: &[String], login: &str, password: &str) -> usize {
     urls.len()
 }
 
-/// Sets the application up, and takes the steps. Alice logs in all the time, and Hanna's phone tries each pod after each.
+/// Sets up the application, and runs the steps. Alice logs in throughout, and Hanna's phone tries each pod after each
+/// step.
 fn replace_pods(wiki: &mut Wiki<'_>, steps: &[&str]) {
     wiki.run_apache();
     wiki.start();
@@ -116,7 +117,7 @@ fn replace_pods(wiki: &mut Wiki<'_>, steps: &[&str]) {
     let report = wiki.ask("report");
     assert_eq!((&report["total"]["forwarded"], &report["total"]["refused"]), (&1.into(), &(tries - 1).into()));
     assert_eq!(report["atLeast"], Value::Null);
-    // The start is handed over as an age, and shown in whole seconds.
+    // The start time is handed over as an age, and shown in whole seconds.
     assert!(start_of(&report) <= counted_since + SignedDuration::from_secs(2), "it has a gap after {counted_since}");
     assert_eq!(report["devices"]["offenders"][0]["sourceName"], wiki.application_name());
 }
@@ -139,7 +140,7 @@ fn guess(wiki: &Wiki<'_>) {
     figures::record(&format!("{test}: of 1,000 guesses, before the stop"), 1_000.0 - stopped, "");
     figures::record(&format!("{test}: of 1,000 guesses, at slapd"), wiki.directory.slapd.failures(&victim) as f64, "");
     assert!((24.0..=30.0).contains(&(1_000.0 - stopped)), "{stopped} were stopped");
-    // A lucky guess does not get in either.
+    // Even a correct guess is rejected.
     refused(&urls, "lockout-test", PASSWORD);
 }
 

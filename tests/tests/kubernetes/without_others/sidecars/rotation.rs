@@ -19,7 +19,7 @@ use crate::without_others::going_live::intranet::{log_in, logins_during};
     any(not(e2e_full), lacks = "own_cluster", lacks = "injection"),
     ignore = "takes minutes on our own cluster, which must inject sidecars: make e2e-full"
 )]
-fn a_new_ca_loses_no_login_with_the_label() {
+fn rotating_the_ca_fails_no_login_with_labeled_sidecars() {
     alone_with_namespace("sidecars-ca-label", |namespace| {
         let _policy = policy(namespace, injection::version().expect("a cluster that injects"));
         rotate_and_remove(Wiki::new(namespace, Setup::Label));
@@ -28,7 +28,7 @@ fn a_new_ca_loses_no_login_with_the_label() {
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
-fn a_new_ca_loses_no_login_with_the_patch() {
+fn rotating_the_ca_fails_no_login_with_patched_sidecars() {
     alone_with_namespace("sidecars-ca-patch", |namespace| rotate_and_remove(Wiki::new(namespace, Setup::Inject)));
 }
 

@@ -1,4 +1,4 @@
-//! The example of the page with Apache as its application, and the folder in which its reader types.
+//! The page's example with Apache as its application, and the folder in which the page's commands run.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -173,7 +173,7 @@ impl<'a> Wiki<'a> {
 
     pub(super) fn wait_for_rollout(&self) {
         self.namespace.must(&["rollout", "status", "deployment/wiki", "--timeout=5m"]);
-        // After scaling down, that does not wait until the surplus pods are chosen.
+        // After scaling down, the rollout status does not wait until the surplus pods are marked for deletion.
         let wanted = self.namespace.must(&["get", "deployment/wiki", "-o", "jsonpath={.spec.replicas}"]);
         self.namespace.until("the wanted pods", PATIENCE, || (self.pods().len().to_string() == wanted).then_some(()));
     }

@@ -19,7 +19,7 @@ const WAIT: &str = "trap 'exit 0' TERM; sleep 3600 & wait";
     any(not(e2e_full), lacks = "own_cluster", lacks = "injection"),
     ignore = "takes minutes on our own cluster, which must inject sidecars: make e2e-full"
 )]
-fn the_advice_frees_a_labeled_stateful_set_from_a_missing_secret() {
+fn the_advice_repairs_a_labeled_stateful_set_with_a_missing_secret() {
     alone_with_namespace("sidecars-set-label", |namespace| {
         let _policy = policy(namespace, injection::version().expect("a cluster that injects"));
         let wiki = with_bind_proxy(namespace);
@@ -28,7 +28,8 @@ fn the_advice_frees_a_labeled_stateful_set_from_a_missing_secret() {
         namespace.apply(&set.to_string());
         misspell_the_secret(&wiki);
 
-        // The warning about init containers relies on this to ignore those of a service mesh.
+        // Injected init containers are not in the managed fields. The warning about init containers relies on this to
+        // ignore those of a service mesh.
         let pod = namespace.get::<Pod>("wiki-0").unwrap();
         let managed = json!(pod.metadata.managed_fields).to_string();
         assert!(managed.contains("f:containers") && !managed.contains("f:initContainers"), "{managed}");
@@ -37,7 +38,7 @@ fn the_advice_frees_a_labeled_stateful_set_from_a_missing_secret() {
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
-fn the_advice_frees_a_patched_stateful_set_from_a_missing_secret() {
+fn the_advice_repairs_a_patched_stateful_set_with_a_missing_secret() {
     alone_with_namespace("sidecars-set-patch", |namespace| {
         let wiki = with_bind_proxy(namespace);
         namespace.apply(&workload("StatefulSet").to_string());
@@ -48,7 +49,7 @@ fn the_advice_frees_a_patched_stateful_set_from_a_missing_secret() {
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
-fn a_later_init_container_and_host_network_are_named_with_their_fix() {
+fn a_later_init_container_and_host_network_are_reported_with_their_fix() {
     alone_with_namespace("sidecars-misplaced", |namespace| {
         let wiki = with_bind_proxy(namespace);
         let proxies = namespace.proxies("wiki");

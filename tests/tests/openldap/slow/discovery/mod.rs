@@ -93,7 +93,7 @@ fn only_the_clients_of_a_killed_server_notice() {
     assert!(health["reason"] == "Healthy" && health["endpoints"][0]["reason"] == "ConnectFailed", "{health}");
 }
 
-/// The full ten minutes are in `upstream/discover/listing.rs`.
+/// The full ten minutes are tested in `upstream/discover/listing.rs`.
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn nothing_changes_while_the_name_server_is_dead() {
@@ -189,7 +189,7 @@ fn with_affinity_all_proxies_send_a_name_to_one_endpoint() {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn a_mistaken_name_waits_while_the_present_one_is_still_followed() {
+fn a_change_to_a_mistaken_dns_name_stays_pending_while_the_current_name_is_still_followed() {
     let site = Site::of(2);
     site.list(&[(0, 0, 1)]);
     let proxy = site.by_srv(CLEAR).start();

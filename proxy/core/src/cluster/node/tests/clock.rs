@@ -13,7 +13,7 @@ fn clusters_an_hour_apart_drop_their_failures_when_they_meet() {
         network.handle(at, NodeEvent::Discovered { others: 0 });
     }
     network.fails(1, "cn=alice", "new");
-    // In real time this is later: the password is changed to the one that was wrong before.
+    // In real time, this happens later: the password is changed to the one that failed before.
     network.pods[0].now.0 += 60_000;
     let pod = &network.pods[0];
     let effects = pod.cache.password_changed(b"cn=alice", pod.now);
@@ -49,7 +49,7 @@ fn a_member_that_was_paused_does_not_repeat_an_old_flush() {
 }
 
 #[test]
-fn a_flush_at_a_member_that_has_just_woken_up_voids_the_failures_of_its_pause() {
+fn a_flush_at_a_just_resumed_member_clears_the_failures_cached_during_its_pause() {
     let mut network = Network::of(3);
     pause_first_member(&mut network);
     network.pods[1].now.0 -= 1_000;
@@ -74,7 +74,7 @@ fn start_together_and_send_a_failure() -> Network {
 }
 
 #[test]
-fn a_joiner_that_was_frozen_takes_its_time_from_a_new_connection() {
+fn a_frozen_joining_member_takes_the_cluster_time_from_a_new_connection() {
     let mut network = start_together_and_send_a_failure();
     network.pods.iter_mut().for_each(|pod| pod.now.0 += 8_000);
     let resumed = network.pods[1].now;
@@ -90,7 +90,7 @@ fn a_joiner_that_was_frozen_takes_its_time_from_a_new_connection() {
 }
 
 #[test]
-fn a_joiner_that_was_only_slow_keeps_its_connections() {
+fn a_slow_joining_member_keeps_its_connections() {
     let mut network = start_together_and_send_a_failure();
     network.pods.iter_mut().for_each(|pod| pod.now.0 += 4_000);
     network.run();

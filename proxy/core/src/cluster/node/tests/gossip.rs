@@ -16,7 +16,7 @@ fn a_failure_that_one_member_learns_reaches_all() {
     network.fails(2, "cn=alice", "old");
     network.run();
     assert!((0..5).all(|at| network.refuses(at, "cn=alice", "old") && !network.refuses(at, "cn=alice", "new")));
-    // A password change seen by another member ends that everywhere.
+    // A password change seen by another member clears the failure on all members.
     let pod = &network.pods[4];
     let effects = pod.cache.password_changed(b"cn=alice", Tick(pod.now.0 + 50));
     network.handle(4, NodeEvent::Learned(effects));
@@ -25,7 +25,7 @@ fn a_failure_that_one_member_learns_reaches_all() {
 }
 
 #[test]
-fn a_comparison_finds_facts_that_push_lost() {
+fn anti_entropy_finds_facts_that_gossip_lost() {
     let mut network = Network::of(2);
     for number in 0..500 {
         network.fails(number % 2, &format!("cn=both{number}"), "old");
@@ -54,7 +54,7 @@ fn a_comparison_finds_facts_that_push_lost() {
     assert_eq!(told, 200, "what both had is not sent again");
 }
 
-/// Lets the first member learn a failure that no other hears of.
+/// Lets the first member cache a failure that no other member receives.
 fn lose_a_failure(network: &mut Network) {
     network.lose_facts = true;
     network.fails(0, "cn=a", "old");
@@ -63,7 +63,7 @@ fn lose_a_failure(network: &mut Network) {
 }
 
 #[test]
-fn facts_that_a_full_queue_has_dropped_are_repaired_whoever_has_dialled() {
+fn facts_dropped_by_a_full_queue_are_repaired_regardless_of_which_side_dialed() {
     let ends: [fn(&Member) -> Option<LinkId>; 2] = [|member| member.dialled, |member| member.accepted];
     for end in ends {
         let mut network = Network::of(2);
@@ -77,7 +77,7 @@ fn facts_that_a_full_queue_has_dropped_are_repaired_whoever_has_dialled() {
 }
 
 #[test]
-fn a_repair_waits_behind_a_comparison_with_a_silent_member_until_that_is_given_up() {
+fn a_repair_waits_until_the_comparison_with_an_unresponsive_member_is_abandoned() {
     let mut network = Network::of(3);
     lose_a_failure(&mut network);
     let link_to = |name: &str| network.pods[0].node.members().find(|it| &*it.name == name).unwrap().dialled.unwrap();
@@ -115,7 +115,7 @@ fn a_healed_partition_is_repaired_without_an_administrator() {
 /// Facts learned just before the heal are too young for a routine comparison, and could not be pushed to the other
 /// side.
 #[test]
-fn a_healed_partition_does_not_wait_for_the_next_comparison_of_all() {
+fn facts_learned_just_before_a_partition_heals_are_synchronized_immediately() {
     let mut network = Network::of(2);
     network.beat(9);
     network.cut(0, 1);
@@ -146,7 +146,7 @@ fn a_member_acknowledges_a_flush_after_it_has_applied_it() {
 }
 
 #[test]
-fn members_with_another_key_exchange_nothing() {
+fn members_without_a_common_key_exchange_no_facts() {
     let mut network = Network::of(1);
     let other = network.add("corp-1", 0);
     network.pods[other].node.settings.keys = KeyIds { current: KeyId(9), previous: None };

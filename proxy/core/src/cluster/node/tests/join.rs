@@ -6,7 +6,7 @@ use crate::cluster::message::{MemberPhase, Message};
 use crate::cluster::node::join::DIAL_BACK_TIMEOUT_BEATS;
 
 #[test]
-fn a_joiner_has_everything_before_it_serves() {
+fn a_joining_member_has_all_facts_before_it_serves_clients() {
     let mut network = Network::of(3);
     for number in 0..3_000 {
         network.fails(number % 3, &format!("cn=user{number}"), "old");
@@ -24,7 +24,7 @@ fn a_joiner_has_everything_before_it_serves() {
 }
 
 #[test]
-fn a_joiner_copies_from_a_member_that_is_leaving_if_no_other_is_there() {
+fn a_joining_member_copies_from_a_leaving_member_if_there_is_no_other() {
     let mut network = Network::of(1);
     network.fails(0, "cn=alice", "old");
     network.handle(0, NodeEvent::Leave);
@@ -39,7 +39,7 @@ fn a_joiner_copies_from_a_member_that_is_leaving_if_no_other_is_there() {
 }
 
 #[test]
-fn a_large_store_is_sent_to_a_joiner_once() {
+fn a_large_store_is_sent_to_a_joining_member_only_once() {
     let mut network = Network::of(2);
     for number in 0..6_000 {
         network.fails(0, &format!("cn=user{number}"), "old");
@@ -56,7 +56,7 @@ fn a_large_store_is_sent_to_a_joiner_once() {
 }
 
 #[test]
-fn the_first_start_of_a_cluster_waits_for_nobody() {
+fn the_first_start_of_a_cluster_does_not_wait_for_the_join_timeout() {
     let mut network = Network::new();
     for number in 0..3 {
         network.add(&format!("corp-{number}"), number as u64 * 1_000);
@@ -70,13 +70,13 @@ fn the_first_start_of_a_cluster_waits_for_nobody() {
     network.run();
     network.beat(8);
     assert!(network.pods.iter().all(|pod| pod.joined == Some(true)));
-    // A member that served before it knew the others would own every name, and so would they.
+    // If members served clients before they knew each other, each would coordinate every name.
     assert!(network.pods.iter().all(|pod| pod.joined_before == 2));
     assert!(network.pods.iter().all(|pod| pod.now == network.pods[2].now), "all run by the fastest clock");
 }
 
 #[test]
-fn a_node_joins_after_ten_seconds_without_the_members_that_it_expects() {
+fn a_node_joins_after_ten_seconds_even_if_expected_members_are_missing() {
     let mut network = Network::new();
     network.add("corp-0", 0);
     network.handle(0, NodeEvent::Discovered { others: 4 });
@@ -86,9 +86,10 @@ fn a_node_joins_after_ten_seconds_without_the_members_that_it_expects() {
     assert_eq!(network.pods[0].joined, Some(false));
 }
 
-/// A member without a connection to a new one would let its clients' binds go beside the new one's.
+/// Without a connection to the new member, an existing member could not coordinate with it, and both would forward the
+/// same bind.
 #[test]
-fn a_joiner_waits_a_moment_until_it_is_dialled_back() {
+fn a_joining_member_waits_briefly_until_it_is_dialed_back() {
     let mut network = Network::of(1);
     for (number, answers) in [(1, true), (2, false)] {
         network.add(&format!("corp-{number}"), 0);
@@ -106,7 +107,7 @@ fn a_joiner_waits_a_moment_until_it_is_dialled_back() {
 }
 
 #[test]
-fn a_node_that_discovers_no_other_waits_for_nothing() {
+fn a_node_that_discovers_no_peers_joins_immediately() {
     let mut network = Network::new();
     network.add("corp-0", 0);
     network.handle(0, NodeEvent::Discovered { others: 0 });

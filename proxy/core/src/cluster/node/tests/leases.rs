@@ -1,4 +1,4 @@
-//! The owner of a name grants one lease at a time, also while members die or hang.
+//! The coordinator of a name grants one lease at a time, even while members crash or hang.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::store::verdict::tests::verdict;
 use crate::store::{Conclusion, Credential, Decision, FlushScope, Outcome, Release, Source};
 
 #[test]
-fn the_owner_grants_one_lease_and_gives_the_waiters_its_verdict() {
+fn the_coordinator_grants_one_lease_and_passes_the_verdict_to_the_waiters() {
     let mut network = Network::of(3);
     let credential = network.name_owned_by(1, 0);
     let (one, two) = (network.lead(1, &credential), network.lead(2, &credential));
@@ -18,7 +18,7 @@ fn the_owner_grants_one_lease_and_gives_the_waiters_its_verdict() {
     network.ask(2, 8, credential);
     assert_eq!(network.permits(1), [(7, Permission::Granted)]);
     assert_eq!(network.permits(2), [(8, Permission::Waiting)]);
-    // A session at the owner itself waits with them.
+    // A session on the coordinator itself waits together with the other members' sessions.
     let pod = &network.pods[0];
     let parked = pod.cache.decide(&credential, Source::local(), pod.now, || Waiter::Session(5));
     assert!(matches!(parked, Decision::Wait));
@@ -35,14 +35,14 @@ fn the_owner_grants_one_lease_and_gives_the_waiters_its_verdict() {
 }
 
 #[test]
-fn a_member_that_learns_of_a_purge_while_it_waits_does_not_take_the_verdict_from_before_it() {
+fn a_waiting_member_that_learns_of_a_purge_ignores_a_verdict_from_before_the_purge() {
     let mut network = Network::of(3);
     let credential = network.name_owned_by(1, 0);
     network.ask(1, 7, credential);
     network.ask(2, 8, credential);
     assert_eq!(network.permits(2), [(8, Permission::Waiting)]);
 
-    // The owner has not heard of this flush when the first attempt ends.
+    // The coordinator has not received this flush when the first attempt ends.
     let _ = network.pods[2].cache.flush(FlushScope::All, network.pods[2].now);
     let conclusion = Conclusion::Verdict(Arc::new(verdict(49, b"")));
     network.handle(1, NodeEvent::Concluded { ask: AskId(7), conclusion });
@@ -53,7 +53,7 @@ fn a_member_that_learns_of_a_purge_while_it_waits_does_not_take_the_verdict_from
 }
 
 #[test]
-fn a_holder_that_dies_frees_its_lease() {
+fn a_lease_is_released_when_its_holder_dies() {
     let mut network = Network::of(3);
     let credential = network.name_owned_by(1, 0);
     network.ask(1, 7, credential);
@@ -68,7 +68,7 @@ fn a_holder_that_dies_frees_its_lease() {
 }
 
 #[test]
-fn a_holder_that_hangs_frees_its_lease_too() {
+fn a_lease_is_revoked_when_its_holder_hangs() {
     let mut network = Network::of(2);
     let credential = network.name_owned_by(1, 0);
     network.ask(1, 7, credential);
@@ -77,7 +77,7 @@ fn a_holder_that_hangs_frees_its_lease_too() {
 }
 
 #[test]
-fn binds_go_on_when_an_owner_dies_or_hangs() {
+fn binds_continue_when_a_coordinator_dies_or_hangs() {
     let mut network = Network::of(3);
     let credential = network.name_owned_by(1, 0);
     let owner = network.pods[0].node.settings.node;
@@ -93,7 +93,7 @@ fn binds_go_on_when_an_owner_dies_or_hangs() {
     assert_eq!(network.permits(1), [(9, Permission::AskAgain)]);
 }
 
-/// Returns a name that pod 0 owns, and pod 2 once pod 0 is gone.
+/// Returns a name that pod 0 coordinates, and that pod 2 coordinates once pod 0 is gone.
 fn passes_from_0_to_2(network: &Network) -> Credential {
     let node = |at: usize| network.pods[at].node.settings.node;
     let survivors = Owners::new(node(1), [node(2)], network.pods[1].node.settings.keys, false);
@@ -105,7 +105,7 @@ fn passes_from_0_to_2(network: &Network) -> Credential {
 }
 
 #[test]
-fn a_member_whose_bind_has_no_time_left_for_the_next_owner_goes_by_itself_until_that_one_answers() {
+fn after_a_lease_timeout_a_member_coordinates_itself_until_the_next_coordinator_responds() {
     let mut network = Network::of(3);
     let credential = passes_from_0_to_2(&network);
     network.cut(0, 1);
@@ -120,7 +120,7 @@ fn a_member_whose_bind_has_no_time_left_for_the_next_owner_goes_by_itself_until_
 }
 
 #[test]
-fn waiters_of_an_owner_that_dies_share_one_attempt() {
+fn waiters_share_one_attempt_after_their_coordinator_dies() {
     let mut network = Network::of(3);
     let credential = passes_from_0_to_2(&network);
     let _dies = network.lead(0, &credential);
@@ -157,7 +157,7 @@ fn waiters_of_an_owner_that_dies_share_one_attempt() {
 }
 
 #[test]
-fn an_owner_that_does_not_know_yet_that_it_is_one_grants_all_the_same() {
+fn a_member_grants_a_lease_before_it_knows_that_it_is_the_coordinator() {
     let mut network = Network::of(3);
     let credential = passes_from_0_to_2(&network);
     network.cut(0, 1);

@@ -256,7 +256,7 @@ impl Network {
         }
     }
 
-    /// Returns a name that pod `owner` owns in the view of pod `at`.
+    /// Returns a name that pod `owner` coordinates in the view of pod `at`.
     fn name_owned_by(&self, at: usize, owner: usize) -> Credential {
         let node = self.pods[owner].node.settings.node;
         (0..)

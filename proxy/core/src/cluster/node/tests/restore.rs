@@ -30,7 +30,7 @@ impl Network {
 }
 
 #[test]
-fn no_setting_of_the_hosts_clock_gets_a_restored_failure_past_a_flush() {
+fn a_restored_failure_never_survives_a_flush_regardless_of_the_host_clock() {
     for set_by in [-3_600_000, -20_000, -2_000, 0, 2_000, 20_000, 3_600_000] {
         let mut network = Network::of(1);
         network.fails(0, "cn=alice", "new");
@@ -49,7 +49,7 @@ fn no_setting_of_the_hosts_clock_gets_a_restored_failure_past_a_flush() {
 }
 
 #[test]
-fn a_file_brings_no_failures_once_the_others_may_have_forgotten_a_flush() {
+fn failures_are_not_restored_once_other_members_may_have_forgotten_a_flush() {
     let max_ttl = policy().max_ttl;
     for (down, is_kept) in [(max_ttl, true), (max_ttl + Duration::from_secs(61), false)] {
         let mut earlier = Network::of(1);
@@ -64,7 +64,7 @@ fn a_file_brings_no_failures_once_the_others_may_have_forgotten_a_flush() {
 }
 
 #[test]
-fn the_others_get_all_restored_good_passwords_although_anti_entropy_leaves_out_old_ones() {
+fn all_restored_known_good_passwords_are_shared_even_those_that_anti_entropy_omits() {
     const NAMES: usize = 8_500;
     let mut single = Network::of(1);
     let logins: Vec<_> = (0..NAMES).map(|number| single.credential(&format!("cn=user{number}"), "right")).collect();
