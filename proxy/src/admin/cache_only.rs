@@ -9,8 +9,8 @@ use futures_util::future::join_all;
 
 use crate::config::Config;
 use crate::upstream::connection::connect::Dialer;
-use crate::upstream::reader::Reader;
 use crate::upstream::server::permits::Permits;
+use crate::upstream::service_account::Reader;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads;
 

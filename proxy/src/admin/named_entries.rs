@@ -8,7 +8,7 @@ use crate::codec::dn::Dn;
 use crate::codec::search::{Filter, Scope, Search};
 use crate::config::{Config, People};
 use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::reader::{ReadError, Reader};
+use crate::upstream::service_account::{ReadError, Reader};
 
 const NO_ATTRIBUTES: &[&str] = &["1.1"];
 const REFERRAL: u32 = 10;

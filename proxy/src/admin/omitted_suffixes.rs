@@ -7,9 +7,9 @@ use bindproxy_core::account::{Directory, policy_discovery, suffixes};
 use bindproxy_help_desk::api::{CheckFinding, CheckResult};
 
 use crate::upstream::connection::connect::Dialer;
-use crate::upstream::reader::Reader;
 use crate::upstream::server::Target;
 use crate::upstream::server::permits::Permits;
+use crate::upstream::service_account::Reader;
 use crate::upstream::unpooled_reads;
 
 pub(crate) struct OmittedSuffix {

@@ -16,8 +16,8 @@ use crate::metrics::Metrics;
 use crate::relay::Relays;
 use crate::upstream::check::checker;
 use crate::upstream::connection::connect::Dialer;
-use crate::upstream::reader::Reader;
 use crate::upstream::safety::Circumstances;
+use crate::upstream::service_account::Reader;
 use crate::upstream::targets::Targets;
 use crate::worker::settings::Settings;
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::process::{Gid, Uid};
 
-use super::init::quote;
+use super::quote;
 
 const SERVICE_FILE: &str = "/etc/bindproxy/bindproxy.yaml";
 const SERVICE_USER: &str = "bindproxy";

@@ -23,9 +23,9 @@ use crate::upstream::connection::connect::Dialer;
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::discover::lookup;
 use crate::upstream::health::view::{ReaderView, View};
-use crate::upstream::reader::{Reader, ServerChange, Trial};
 use crate::upstream::server::Target;
 use crate::upstream::server::suffixes::different_directories;
+use crate::upstream::service_account::{Reader, ServerChange, Trial};
 use crate::upstream::targets::Targets;
 use crate::worker::Shared;
 

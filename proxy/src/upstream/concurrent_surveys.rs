@@ -12,9 +12,9 @@ use tokio::sync::oneshot;
 
 use super::connection::UpstreamConnection;
 use super::connection::connect::Dialer;
-use super::reader::{ReadError, Reader};
 use super::server::Target;
 use super::server::permits::Permits;
+use super::service_account::{ReadError, Reader};
 use super::unpooled_reads::InquiryError;
 
 /// `None` if the server was not asked.

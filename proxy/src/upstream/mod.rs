@@ -4,7 +4,7 @@
 //! What all workers know about a server is in [`server`]. [`check`] watches it, and [`health`] judges what checks and clients
 //! find there. A [`connection`] belongs to one worker, and is checked out from its [`pool`]. A session uses an
 //! exclusive or a [`shared`] one as its [`attachment`]. [`routing`] tells it when to change servers, and reports how
-//! its binds end. [`reader`] reads the state of accounts. [`outage_watch`] decides when the listeners close their ports,
+//! its binds end. [`service_account`] reads the state of accounts. [`outage_watch`] decides when the listeners close their ports,
 //! and publishes that as the [`reachability`].
 
 pub(crate) mod attachment;
@@ -18,12 +18,12 @@ pub(crate) mod outage_watch;
 pub(crate) mod pdc_emulator;
 pub(crate) mod pool;
 pub(crate) mod reachability;
-pub(crate) mod reader;
 pub(crate) mod removed_servers;
 pub(crate) mod routing;
 pub(crate) mod safety;
 pub mod select;
 pub mod server;
+pub(crate) mod service_account;
 pub(crate) mod shared;
 pub(crate) mod silence;
 pub(crate) mod succession;

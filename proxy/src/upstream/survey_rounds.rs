@@ -11,9 +11,9 @@ use bindproxy_core::account::{Directory, Lockout};
 use bindproxy_status::{Access, AccessReason, Safety};
 
 use super::connection::connect::Dialer;
-use super::reader::{ReadError, own_expiry};
 use super::safety::{self, Circumstances};
 use super::server::Target;
+use super::service_account::{ReadError, own_expiry};
 use super::targets::Targets;
 use super::unpooled_reads::InquiryError;
 use super::{concurrent_surveys, pdc_emulator};

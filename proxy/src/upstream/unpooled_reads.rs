@@ -7,10 +7,10 @@ use bindproxy_core::account::{AccountState, Directory};
 use thiserror::Error;
 
 use super::connection::connect::{ConnectError, Dialer};
-use super::reader::search::Found;
-use super::reader::{ReadError, Reader};
 use super::server::Target;
 use super::server::permits::Permit;
+use super::service_account::search::Found;
+use super::service_account::{ReadError, Reader};
 use crate::codec::search::Search;
 
 #[derive(Debug, Error)]

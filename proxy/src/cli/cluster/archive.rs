@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use super::error::ClusterError;
 use super::invitation::{Invitation, Manifest};
-use crate::cli::init::output::{CONFIGURATION_FILE, NewFile, Secrecy};
+use crate::cli::output::{CONFIGURATION_FILE, NewFile, Secrecy};
 
 pub(super) const MANIFEST_FILE: &str = "bindproxy-invitation.json";
 const MAX_BYTES: usize = 16 << 20;

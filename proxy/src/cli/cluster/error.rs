@@ -1,7 +1,7 @@
 //! The reasons for which the commands of `cluster` fail.
 
 use crate::cli::Outcome;
-use crate::cli::init::error::InitError;
+use crate::cli::error::InitError;
 
 /// Each text names the problem and its fix.
 #[derive(Debug, thiserror::Error)]

@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use super::error::ClusterError;
 use super::owned_files;
-use crate::cli::init::output::{NewFile, Output};
+use crate::cli::output::{NewFile, Output};
 
 /// Restores the files when it is dropped before [`Self::keep`].
 #[derive(Default)]

@@ -18,8 +18,8 @@ use super::error::ClusterError;
 use super::owned_files::{self, Owner};
 use super::site::{self, ConfigFile, Site};
 use super::yaml_edit::{self, Field};
-use crate::cli::init::output::{Layout, NewFile, Output, Secrecy};
-use crate::cli::init::quote;
+use crate::cli::output::{Layout, NewFile, Output, Secrecy};
+use crate::cli::quote;
 use crate::clock::Clock;
 use crate::config::{Config, HostPort, peer_uri};
 

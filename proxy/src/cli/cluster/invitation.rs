@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::revisions::{Revisions, hash};
-use crate::cli::init::output::NewFile;
+use crate::cli::output::NewFile;
 use crate::cluster::overview::SavedMembers;
 
 pub(super) struct Invitation {

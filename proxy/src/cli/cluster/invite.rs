@@ -17,8 +17,8 @@ use super::revisions::Revisions;
 use super::site::Site;
 use super::{archive, founding, own_entry, portable, records};
 use crate::cli::Outcome;
-use crate::cli::init::output::Output;
-use crate::cli::init::quote;
+use crate::cli::output::Output;
+use crate::cli::quote;
 use crate::cluster::overview::SavedMembers;
 use crate::config::{Cluster, HostPort};
 

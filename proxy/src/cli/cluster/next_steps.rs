@@ -4,8 +4,8 @@ use bindproxy_help_desk::api::{CheckReport, CheckResult};
 
 use super::addresses::DEFAULT_PORT;
 use super::invitation::Manifest;
-use crate::cli::init::output::{CONFIGURATION_FILE, Layout, Output};
-use crate::cli::init::quote;
+use crate::cli::output::{CONFIGURATION_FILE, Layout, Output};
+use crate::cli::quote;
 use crate::config::Config;
 
 pub(super) fn text(manifest: &Manifest, config: &Config, output: &Output, report: &CheckReport) -> String {

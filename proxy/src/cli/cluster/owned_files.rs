@@ -8,7 +8,7 @@ use std::path::Path;
 use rustix::fs::XattrFlags;
 use tempfile::NamedTempFile;
 
-use crate::cli::init::output::{NewFile, Secrecy};
+use crate::cli::output::{NewFile, Secrecy};
 
 /// The limit of Linux for the list of a file's extended attributes, and for each value.
 const MAX_ATTRIBUTE_BYTES: usize = 65_536;

@@ -11,7 +11,7 @@ use super::error::ClusterError;
 use super::revisions::{self, Hashes, REVISIONS_FILE};
 use super::site::Site;
 use super::{addresses, archive, encoding, yaml_edit};
-use crate::cli::init::output::{CONFIGURATION_FILE, NewFile, Secrecy};
+use crate::cli::output::{CONFIGURATION_FILE, NewFile, Secrecy};
 use crate::cluster::overview::INVITED_MEMBERS_FILE;
 use crate::config::{self, Config, FilePurpose, HostPort, Overrides, read, read_bounded, text_file, visit_files};
 

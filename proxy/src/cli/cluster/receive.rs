@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use super::error::ClusterError;
 use super::invitation::Invitation;
 use super::{archive, portable};
-use crate::cli::init::output::Output;
+use crate::cli::output::Output;
 use crate::config::{self, Config};
 
 /// Also returns the invitation's configuration, as it would be in `folder`.

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::invitation::Manifest;
 use super::revisions::{REVISIONS_FILE, Revisions};
-use crate::cli::init::output::{NewFile, Output, Secrecy};
+use crate::cli::output::{NewFile, Output, Secrecy};
 use crate::cluster::overview::INVITED_MEMBERS_FILE;
 use crate::config::read_bounded;
 

@@ -9,7 +9,7 @@ use std::fmt;
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 
-use crate::cli::init::output::NewFile;
+use crate::cli::output::NewFile;
 use crate::config::Config;
 
 pub(super) const REVISIONS_FILE: &str = "bindproxy-revisions.json";

@@ -19,8 +19,8 @@ use super::site::Site;
 use super::yaml_edit::{self, Field};
 use super::{founding, own_proxy};
 use crate::cli::Outcome;
-use crate::cli::init::output::{NewFile, Output, Secrecy};
-use crate::cli::init::quote;
+use crate::cli::output::{NewFile, Output, Secrecy};
+use crate::cli::quote;
 use crate::cluster::overview::fingerprints::{AUTHORITIES, CERTIFICATE, HASH_KEY};
 
 const PREVIOUS_KEY_FILE: &str = "previous-hash.key";

@@ -8,7 +8,7 @@ use bindproxy_help_desk::api::{CheckFinding, CheckReport};
 use futures_util::future::join_all;
 
 use super::addresses;
-use crate::cli::init::output::Layout;
+use crate::cli::output::Layout;
 use crate::config::{Cluster, Config, Loaded};
 
 /// The folders that the systemd unit creates when it starts, and the only ones in which it can keep files.

@@ -11,7 +11,7 @@ use super::file_changes::FileChanges;
 use super::invitation::Invitation;
 use super::update_plan::{self, Plan};
 use super::{addresses, own_proxy, receive, records};
-use crate::cli::init::output::{CONFIGURATION_FILE, Layout, Output};
+use crate::cli::output::{CONFIGURATION_FILE, Layout, Output};
 use crate::cli::{Outcome, config_files};
 use crate::config::{self, Config, Overrides, RestartOnly};
 

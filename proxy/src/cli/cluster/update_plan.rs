@@ -7,7 +7,7 @@ use super::error::ClusterError;
 use super::invitation::Invitation;
 use super::revisions::{self, Difference, Hashes, Part};
 use super::{file_changes, portable, receive, records, suitability};
-use crate::cli::init::output::{CONFIGURATION_FILE, NewFile, Output, Secrecy};
+use crate::cli::output::{CONFIGURATION_FILE, NewFile, Output, Secrecy};
 use crate::config::{self, Config, FilePurpose, Loaded, visit_files};
 
 const ONLY_HERE: &str = "which was changed only on this host";

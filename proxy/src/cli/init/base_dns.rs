@@ -6,12 +6,12 @@ use std::time::Duration;
 use bindproxy_core::account::{Directory, policy_discovery, suffixes};
 use bindproxy_terminal::whole;
 
-use super::error::InitError;
+use crate::cli::error::InitError;
 use crate::codec::search::Search;
 use crate::upstream::connection::connect::Dialer;
-use crate::upstream::reader::Reader;
 use crate::upstream::server::Target;
 use crate::upstream::server::permits::Permits;
+use crate::upstream::service_account::Reader;
 use crate::upstream::unpooled_reads;
 
 /// A directory responds to a hidden entry as it does to a missing one. So a base DN is accepted if its whole naming

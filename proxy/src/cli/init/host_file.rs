@@ -8,13 +8,13 @@ use bindproxy_terminal::safe;
 use rand::RngExt as _;
 use zeroize::Zeroizing;
 
-use super::error::InitError;
 use super::inputs::Listening;
-use super::output::{CONFIGURATION_FILE, HASH_KEY_FILE, Layout, NewFile, Output, STATE_FILE, Secrecy, TOKEN_FILE};
-use super::quote;
 use super::setup::{self, CA_FILE, CERTIFICATE_FILE, KEY_FILE, PASSWORD_FILE, Setup, Tracking};
 use super::trust::Verification;
+use crate::cli::error::InitError;
+use crate::cli::output::{CONFIGURATION_FILE, HASH_KEY_FILE, Layout, NewFile, Output, STATE_FILE, Secrecy, TOKEN_FILE};
 use crate::cli::ownership::is_same_file;
+use crate::cli::quote;
 use crate::config;
 
 const SERVICE_STATE_FILE: &str = "/var/lib/bindproxy/failures";

@@ -10,9 +10,9 @@ use rustls::RootCertStore;
 use zeroize::Zeroizing;
 
 use super::arguments::InitArgs;
-use super::error::InitError;
 use super::self_signed;
 use super::servers::{self, Place, ServerUrl};
+use crate::cli::error::InitError;
 use crate::codec::dn::Dn;
 use crate::config::secret::{DirectoryPassword, PasswordDoubt};
 use crate::config::{CacheMode, DirectoryLogin, UpstreamTlsMode, read_limited};

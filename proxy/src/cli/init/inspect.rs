@@ -11,7 +11,6 @@ use bindproxy_help_desk::text;
 use bindproxy_status::Safety;
 use bindproxy_terminal::{explanation, safe};
 
-use super::error::InitError;
 use super::inputs::Inputs;
 use super::setup::{self, Setup, Tracking};
 use super::trust::Server;
@@ -19,12 +18,13 @@ use super::{base_dns, host_file};
 use crate::admin::connectivity::accounts_of;
 use crate::admin::omitted_suffixes::{self, OmittedSuffix};
 use crate::cli::connectivity;
+use crate::cli::error::InitError;
 use crate::config::{self, DirectoryLogin, Loaded};
 use crate::metrics::Metrics;
 use crate::upstream::connection::connect::Dialer;
-use crate::upstream::reader::{ReadError, Reader, is_patient};
 use crate::upstream::safety;
 use crate::upstream::server::permits::Permits;
+use crate::upstream::service_account::{ReadError, Reader, is_patient};
 use crate::upstream::unpooled_reads::{self, InquiryError};
 use crate::worker::settings::Settings;
 

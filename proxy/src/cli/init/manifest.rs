@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 
 use super::host_file;
 use super::inputs::{InputFile, ServerTls};
-use super::output::{NewFile, Output, Secrecy, manifest_file};
-use super::quote;
 use super::setup::{self, CA_FILE, CERTIFICATE_FILE, KEY_FILE, PASSWORD_FILE, Setup, Tracking};
 use super::trust::{Server, Verification};
+use crate::cli::output::{NewFile, Output, Secrecy, manifest_file};
+use crate::cli::quote;
 
 /// Returns the manifest, and the files that the commands read. A secret is copied only if it has no file yet.
 pub(super) fn files(setup: &Setup, name: &str) -> Vec<NewFile> {

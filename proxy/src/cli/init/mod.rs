@@ -5,13 +5,11 @@
 
 mod arguments;
 mod base_dns;
-pub(super) mod error;
+mod existing_files;
 mod host_file;
 mod inputs;
 mod inspect;
 mod manifest;
-pub(super) mod output;
-pub(super) mod quote;
 mod report;
 mod self_signed;
 mod servers;
@@ -25,10 +23,10 @@ use anyhow::Context as _;
 use bindproxy_terminal::lines;
 
 pub use self::arguments::InitArgs;
-use self::error::InitError;
 use self::inputs::{Inputs, Platform};
-use self::output::Output;
 use super::Outcome;
+use super::error::InitError;
+use super::output::Output;
 use crate::clock::Clock;
 use crate::upstream::connection::connect::Dialer;
 

@@ -4,7 +4,7 @@ use bindproxy_certificates::CertifiedKey;
 use bindproxy_terminal::whole;
 use rustls::pki_types::ServerName;
 
-use super::error::InitError;
+use crate::cli::error::InitError;
 use crate::clock::Clock;
 
 /// Returns the values of `--self-signed` as a certificate contains them, each once.

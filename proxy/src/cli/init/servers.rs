@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use bindproxy_terminal::needs_escaping;
 use percent_encoding::percent_decode_str;
 
-use super::error::InitError;
+use crate::cli::error::InitError;
 use crate::config::{HostPort, UpstreamTlsMode};
 use crate::upstream::server::TargetAddress;
 

@@ -6,9 +6,9 @@ use bindproxy_core::account::{Directory, Kind, Lockout};
 use bindproxy_help_desk::words;
 
 use super::inputs::{Ca, Inputs};
-use super::quote;
 use super::servers::Place;
 use super::trust::{Server, Verification};
+use crate::cli::quote;
 use crate::config::{Cache, CacheMode, DirectoryLogin, UpstreamTlsMode};
 
 pub(super) const CA_FILE: &str = "directory-ca.crt";

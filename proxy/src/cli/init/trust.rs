@@ -9,9 +9,9 @@ use bindproxy_terminal::{explanation, safe};
 use futures_util::future::join_all;
 use rustls::pki_types::CertificateDer;
 
-use super::error::InitError;
 use super::inputs::Inputs;
 use super::servers::{Place, ServerUrl};
+use crate::cli::error::InitError;
 use crate::cli::standalone;
 use crate::codec::search::Entry;
 use crate::config::{KeyExchange, TlsVersion, UpstreamTlsMode, server_name_of};

@@ -29,7 +29,7 @@ use crate::config::{self, AdminToken, Config, Fingerprint, Loaded, Overrides, Pr
 use crate::readiness::Reach;
 use crate::relay::{RelayError, Relays};
 use crate::upstream::discover::endpoints::TargetError;
-use crate::upstream::reader::Trial;
+use crate::upstream::service_account::Trial;
 use crate::upstream::targets::Removal;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;

@@ -25,8 +25,8 @@ use crate::codec::code;
 use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Ticket, await_equal, await_slot};
 use crate::refusal::Unanswered;
 use crate::upstream::health::address::Observation;
-use crate::upstream::reader::obstacle_in;
 use crate::upstream::select::affinity::NameHash;
+use crate::upstream::service_account::obstacle_in;
 
 /// If an account's lock is free, it is granted within this time, even by another member. A bind keeps its connection
 /// for this long, so that it need not read the account again.

@@ -19,9 +19,9 @@ use crate::upstream::health::sickness::Sickness;
 use crate::upstream::health::view::BindAnswer;
 use crate::upstream::pool::probing_read::{FailedProbe, ProbedRead};
 use crate::upstream::pool::{CheckoutError, Need};
-use crate::upstream::reader::{ReadError, Reader, is_patient};
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
+use crate::upstream::service_account::{ReadError, Reader, is_patient};
 
 /// Time limit for a read that the bind can do without. If the soft lockout needs the read, the request timeout applies
 /// instead.

@@ -18,8 +18,8 @@ use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::connection::{ExchangeError, PolicyControl};
 use crate::upstream::pool::Pool;
 use crate::upstream::pool::probing_read::ProbedRead;
-use crate::upstream::reader::Reader;
 use crate::upstream::routing::Routing;
+use crate::upstream::service_account::Reader;
 
 /// Sends requests and receives answers. The methods are those of [`Attachment`].
 pub struct Traffic<'a>(&'a mut Attachment);

@@ -11,7 +11,7 @@ use crate::codec::search::{Entry, Filter, Search};
 use crate::codec::{build, code};
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::health::view::{BaseAnswer, Bases, BindAnswer, ReaderView, View, is_server_fault};
-use crate::upstream::reader::{CheckLogin, Reader};
+use crate::upstream::service_account::{CheckLogin, Reader};
 
 pub(super) const MAX_BASES: usize = 4;
 const CONTEXT_CSN: &str = "contextCSN";

@@ -15,8 +15,8 @@ use super::Pool;
 use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::connection::probe::PROBE_TIMEOUT;
 use crate::upstream::connection::{ExchangeError, PROBE_AFTER_IDLE, UpstreamConnection};
-use crate::upstream::reader::{ReadError, Reader};
 use crate::upstream::server::Target;
+use crate::upstream::service_account::{ReadError, Reader};
 
 /// The result of a read, unless its connection turned out to be dead.
 pub type ProbedRead = Result<Result<AccountState, ReadError>, FailedProbe>;

@@ -12,8 +12,8 @@ use bindproxy_core::time::ProcessTick;
 use super::{Need, Pool};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::reader::Reader;
 use crate::upstream::server::{Target, idle_limit};
+use crate::upstream::service_account::Reader;
 
 /// A worker replaces each connection that a read uses, until it has this many idle ones at the server.
 pub(super) const MAX_SPARES_OF_WORKER: usize = 4;

@@ -1,4 +1,4 @@
-//! Writes the files of `init`: all of them or none, and never over an existing file.
+//! Writes the files of `init` and `cluster`: all of them or none, and never over an existing file.
 
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io::{self, Write as _};
@@ -9,26 +9,23 @@ use bindproxy_terminal::needs_escaping;
 use zeroize::Zeroizing;
 
 use super::error::InitError;
-use super::inputs::{InputFile, Inputs, Platform};
+use super::ownership::is_same_file;
 use super::quote;
-use super::setup::{self, CA_FILE, CERTIFICATE_FILE, KEY_FILE, PASSWORD_FILE};
-use super::trust::{Server, Verification};
-use crate::cli::ownership::is_same_file;
 
-pub(in crate::cli) const CONFIGURATION_FILE: &str = "bindproxy.yaml";
+pub(super) const CONFIGURATION_FILE: &str = "bindproxy.yaml";
 pub(super) const HASH_KEY_FILE: &str = "hash.key";
 pub(super) const TOKEN_FILE: &str = "admin.token";
 pub(super) const STATE_FILE: &str = "bindproxy.state";
 const SERVICE_FOLDER: &str = "/etc/bindproxy";
 const SERVICE_GROUP: &str = "bindproxy";
 
-pub(in crate::cli) struct Output {
+pub(super) struct Output {
     folder: PathBuf,
-    pub(in crate::cli) layout: Layout,
+    pub(super) layout: Layout,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::cli) enum Layout {
+pub(super) enum Layout {
     /// The user who runs `init` also runs the proxy, and the state file is next to the configuration.
     Private,
     /// The systemd service reads the files through this group, and cannot write to their folder.
@@ -36,30 +33,26 @@ pub(in crate::cli) enum Layout {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::cli) enum Secrecy {
+pub(super) enum Secrecy {
     Public,
     Secret,
 }
 
-pub(in crate::cli) struct NewFile {
-    pub(in crate::cli) name: String,
-    pub(in crate::cli) contents: Zeroizing<Vec<u8>>,
-    pub(in crate::cli) secrecy: Secrecy,
+pub(super) struct NewFile {
+    pub(super) name: String,
+    pub(super) contents: Zeroizing<Vec<u8>>,
+    pub(super) secrecy: Secrecy,
     /// The file that the user has given. If it is already in its place, it is used as it is.
-    original: Option<PathBuf>,
+    pub(super) original: Option<PathBuf>,
 }
 
 impl NewFile {
-    pub(in crate::cli) fn new(name: &str, contents: &[u8], secrecy: Secrecy) -> Self {
+    pub(super) fn new(name: &str, contents: &[u8], secrecy: Secrecy) -> Self {
         Self { name: name.to_owned(), contents: Zeroizing::new(contents.to_vec()), secrecy, original: None }
     }
 
     pub(super) fn of_lines(name: &str, lines: &[String]) -> Self {
         Self::new(name, format!("{}\n", lines.join("\n")).as_bytes(), Secrecy::Public)
-    }
-
-    pub(super) fn copied_from(self, original: Option<&InputFile>) -> Self {
-        Self { original: original.map(|file| file.path.clone()), ..self }
     }
 }
 
@@ -68,15 +61,11 @@ pub(super) fn manifest_file(name: &str) -> String {
 }
 
 impl Output {
-    pub(super) fn at(folder: &Path, platform: &Platform) -> Result<Self, InitError> {
-        Self::new(folder, matches!(platform, Platform::Host(_)))
-    }
-
-    pub(in crate::cli) fn on_host(folder: &Path) -> Result<Self, InitError> {
+    pub(super) fn on_host(folder: &Path) -> Result<Self, InitError> {
         Self::new(folder, true)
     }
 
-    fn new(folder: &Path, is_for_host: bool) -> Result<Self, InitError> {
+    pub(super) fn new(folder: &Path, is_for_host: bool) -> Result<Self, InitError> {
         let invalid = |problem: &str| InitError::Input(format!("--output {}: {problem}", folder.display()));
         if folder.to_str().is_none_or(|text| text.contains(needs_escaping)) {
             return Err(invalid("the path contains a character that cannot be printed; choose another directory"));
@@ -105,40 +94,12 @@ impl Output {
         Ok(output)
     }
 
-    pub(in crate::cli) fn path(&self, name: &str) -> PathBuf {
+    pub(super) fn path(&self, name: &str) -> PathBuf {
         if self.folder == Path::new(".") { name.into() } else { self.folder.join(name) }
     }
 
-    /// Fails early, so that a run that cannot finish does not send the password. [`Self::write`] checks again.
-    pub(super) fn reject_existing(&self, inputs: &Inputs) -> Result<(), InitError> {
-        match &inputs.platform {
-            Platform::Kubernetes(name) => self.is_in_place(&manifest_file(name), None).map(drop),
-            Platform::Host(_) => {
-                let mut files = Vec::from([CONFIGURATION_FILE, HASH_KEY_FILE, TOKEN_FILE].map(|name| (name, None)));
-                // The new hashing key could not open an existing state file.
-                files.extend((self.layout == Layout::Private).then_some((STATE_FILE, None)));
-                files.extend(inputs.ca.as_ref().map(|ca| (CA_FILE, Some(&ca.file))));
-                files.extend(inputs.account.as_ref().map(|account| (PASSWORD_FILE, account.password_file.as_ref())));
-                if let Some(tls) = &inputs.server_tls {
-                    files.extend([(CERTIFICATE_FILE, Some(&tls.certificate)), (KEY_FILE, Some(&tls.key))]);
-                }
-                for (name, original) in files {
-                    self.is_in_place(name, original.map(|file| file.path.as_path()))?;
-                }
-                Ok(())
-            }
-        }
-    }
-
-    pub(super) fn reject_existing_pins(&self, servers: &[Server]) -> Result<(), InitError> {
-        for server in servers.iter().filter(|server| matches!(server.verification, Verification::Pinned(_))) {
-            self.is_in_place(&setup::pin_file(server), None)?;
-        }
-        Ok(())
-    }
-
     /// Returns true if the file is the user's `original`, and false if it does not exist.
-    fn is_in_place(&self, name: &str, original: Option<&Path>) -> Result<bool, InitError> {
+    pub(super) fn is_in_place(&self, name: &str, original: Option<&Path>) -> Result<bool, InitError> {
         let path = self.path(name);
         if original.is_some_and(|original| is_same_file(original, &path)) {
             self.reject_inaccessible(&path, 0o4, "0640")?;
@@ -167,7 +128,7 @@ impl Output {
     }
 
     /// Writes `files`, and calls `verify` with their folder. Removes them again if anything fails.
-    pub(in crate::cli) fn write(
+    pub(super) fn write(
         &self,
         files: &[NewFile],
         verify: impl FnOnce(&Path) -> Result<(), InitError>,

@@ -1,10 +1,10 @@
-//! The reasons for which `init` fails.
+//! The reasons for which `init` fails, and for which `cluster` cannot write its files.
 
 use crate::cli::Outcome;
 
 /// Each text names the problem and its fix.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::cli) enum InitError {
+pub(super) enum InitError {
     /// An option, or a local file that it names, cannot be used.
     #[error("{0}")]
     Input(String),

@@ -39,7 +39,7 @@ pub(super) fn shell(text: &str) -> String {
     shlex::Quoter::new().allow_nul(true).quote(text).unwrap_or_default().into_owned()
 }
 
-pub(in crate::cli) fn shell_path(path: &Path) -> String {
+pub(super) fn shell_path(path: &Path) -> String {
     shell(&path.to_string_lossy())
 }
 
